@@ -68,7 +68,7 @@ export function refuseLibraries(node) {
   if (error && error.code === 'EACCES')
     return `cannot start ${node} (EACCES); move Orlop to a file system that is not mounted noexec`
   const said = error ? error.code : stderr.trim().split('\n')[0].replace(`${node}: `, '')
-  return adviseOnLibraries(said || `it ended with ${signal || `status ${status}`}`, systemId())
+  return adviseOnLibraries(said || `it exited with ${signal || `status ${status}`}`, systemId())
 }
 
 /** @param id `ID` of /etc/os-release */

@@ -65,7 +65,7 @@ t.test('apply replaces the keys when a machine is to lose them, and only then', 
   t.strictSame([holders(world), world.keys, world.at(1).keys], [[3], 3, undefined])
   world.at(3).isDead = true
   await t.rejects(edit('builder: cluster', 'builder: here'), /core-03 is unreachable/)
-  t.strictSame([holders(world), world.keys, world.hasReport], [[], 4, false], 'also one that is away')
+  t.strictSame([holders(world), world.keys, world.hasReport], [[], 4, false], 'also one that is unreachable')
   world.at(3).isDead = false
   await apply(await world.session(), SURE)
   t.strictSame([world.at(3).keys, world.keys], [undefined, 4])

@@ -103,7 +103,7 @@ export function decodeSettings(text: string, file: string): Settings {
 
 function problemOf({ extensions, updateServer, machines }: Settings): string | undefined {
   const odd = extensions.find(name => !NAME.test(name))
-  if (odd !== undefined) return `"extensions" has '${odd}', which is no name of an extension`
+  if (odd !== undefined) return `"extensions" has '${odd}', which is not a valid extension name`
   if (machines.length > MACHINES_MAX) return `it has more than ${MACHINES_MAX} machines`
   const twin = machines.find((one, at) => machines.findIndex(other => other.address === one.address) < at)
   if (twin !== undefined) return `two machines have the address ${twin.address}`

@@ -159,7 +159,7 @@ t.test('apply', async t => {
   await writeFile(logins, own)
   world.at(3).isDead = true
   await t.rejects(apply(await world.session(), SURE), /core-03 is unreachable/)
-  t.strictSame(haveBob(), [3], 'a machine that is away does not keep a key on the others')
+  t.strictSame(haveBob(), [3], 'a machine that is unreachable does not keep a key on the others')
   world.at(3).isDead = false
   await t.rejects(apply(await world.session('old'), SURE), {
     message: /has not seen that.*authorized_keys: \+ ssh-ed25519 \S+ bob$/s,

@@ -222,7 +222,7 @@ function findProblem(gpt: Gpt): string | undefined {
       return `the name '${name}' is longer than ${NAME_CHARACTERS} characters`
     if (lastLba < firstLba) return `partition ${name} ends before it starts`
     if (firstLba < usable.first || lastLba > usable.last)
-      return `partition ${name} lies outside the usable sectors`
+      return `partition ${name} is outside the usable sectors`
     if (firstLba <= end) return `partition ${name} overlaps the one before it`
     if (uuids.has(uuid)) return `partition ${name} has the UUID of another`
     uuids.add(uuid)

@@ -63,7 +63,7 @@ function readSegments(read: ReadAt, header: DataView): Segment[] {
   if (count === 0) return []
   if (size !== 56 || count > PROGRAM_HEADERS_MAX) throw new Error(`${count} program headers of ${size} bytes`)
   const table = viewOf(read(offset, size * count))
-  if (table.byteLength !== size * count) throw new Error('the program headers lie outside the file')
+  if (table.byteLength !== size * count) throw new Error('the program headers are outside the file')
   return Array.from({ length: count }, (_, index) => ({
     type: table.getUint32(index * size, true),
     offset: number64(table, index * size + 8),
@@ -88,7 +88,7 @@ function readDynamic(read: ReadAt, segments: Segment[], dynamic: Segment, elf: E
   const home = segments.find(
     ({ type, address, size }) => type === SEGMENT.load && strtab >= address && strtab < address + size,
   )
-  if (home === undefined) throw new Error('the string table lies outside all segments')
+  if (home === undefined) throw new Error('the string table is outside all segments')
   const strings = read(home.offset + strtab - home.address, size)
   for (const { tag, value } of items) {
     if (tag === TAG.needed) elf.needed.push(textAt(strings, value))
@@ -103,7 +103,7 @@ function number64(view: DataView, offset: number): number {
 }
 
 function textAt(bytes: Uint8Array, offset: number): string {
-  if (offset >= bytes.length) throw new Error('a name lies outside its table')
+  if (offset >= bytes.length) throw new Error('a name is outside its table')
   const end = bytes.indexOf(0, offset)
   return Buffer.from(bytes.subarray(offset, end < 0 ? bytes.length : end)).toString('latin1')
 }

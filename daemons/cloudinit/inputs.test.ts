@@ -116,7 +116,7 @@ const INPUTS: Record<string, Input> = {
     findings: [
       `line 1:14: warning: ${OLD}`,
       'line 3:2: warning: etcd-member.service is defined more than once: the entries are merged',
-      'line 3:2: warning: etcd-member.service: the unit is etcd2.service, and is no container',
+      'line 3:2: warning: etcd-member.service: the unit is etcd2.service, and is not a container',
     ],
   },
   'utf16.user-data': { format: 'cloud-config', plan: ['hostname web1'] },

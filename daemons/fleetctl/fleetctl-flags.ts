@@ -58,7 +58,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     names: ['request-timeout'],
     type: 'string',
     default: '',
-    usage: 'seconds for a request, by default 3 to an etcd and 30 to the API; 0 is no limit',
+    usage: 'seconds for a request, by default 3 to an etcd and 30 to the API; 0 means no limit',
   },
   { names: ['experimental-api'], type: 'bool', default: 'true', usage: 'deprecated', hidden: true },
   { names: ['debug'], type: 'bool', usage: 'print requests to stderr' },

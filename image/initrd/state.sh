@@ -23,7 +23,7 @@ mount_state() {
   # call clean what it has old bitmaps of: hence a full check.
   rounds=0
   while [ $((code & ~3)) -ne 0 ] && [ $rounds -lt $FSCK_ROUNDS ]; do
-    note "e2fsck of $device ended with $code, trying harder"
+    note "e2fsck of $device exited with $code, trying harder"
     e2fsck -f -y "$device" >> /run/orlop/fsck.log 2>&1
     code=$?
     rounds=$((rounds + 1))

@@ -104,5 +104,5 @@ test('the time of a reboot lock is counted, and an etcd that takes no writes is 
   t.equal((await fetch(`${cluster.fleet.etcd}/v3/maintenance/alarm`, { method: 'POST', body })).status, 200)
   t.match((await health()).etcd, [{ state: 'unhealthy', alarm: 'NOSPACE' }])
   await until(() => hooks.bodies('/').some(text => text.includes('without etcd')), SOON_MS)
-  t.match(hooks.bodies('/').at(-1), /is without etcd since .* UTC\. etcd .*space/)
+  t.match(hooks.bodies('/').at(-1), /has been without etcd since .* UTC\. etcd .*space/)
 })

@@ -161,7 +161,7 @@ test('a machine without etcd says so once, from its copy of the settings', async
   const three = word => new RegExp(`(${word}.*){3}`, 's')
   t.strictSame(
     (await news(three('without'))).sort(),
-    each('NAME is without etcd since TIME. etcd does not answer'),
+    each('NAME has been without etcd since TIME. etcd does not answer'),
   )
   await until(async () =>
     (await readFile(`${third.root}/run/appd-alerts.json`, 'utf8')).includes('deliveredAt'),
@@ -176,7 +176,7 @@ test('a machine without etcd says so once, from its copy of the settings', async
   await news()
 })
 
-test('a home that is away with the reboot lock gives no alert, and a dead one gives one message', async t => {
+test('a home that is unreachable with the reboot lock gives no alert, and a dead one gives one message', async t => {
   await setLock(home.fleet.id)
   await cluster.killAppd(home)
   await home.fleet.node.kill()
@@ -186,10 +186,10 @@ test('a home that is away with the reboot lock gives no alert, and a dead one gi
   await minutes(7)
   t.strictSame(await news(), [])
   await setLock()
-  await ntfy.awaitMessage(TOPIC, /is away/)
+  await ntfy.awaitMessage(TOPIC, /unreachable/)
   await minutes(12)
   t.strictSame(await news(), [
-    'core-02 is away since TIME. It has the data of reader\nreader: db is down. Waits for core-02, which has its data',
+    'core-02 has been unreachable since TIME. It has the data of reader\nreader: db is down. Waits for core-02, which has its data',
   ])
   t.match((await ntfy.messages(TOPIC)).at(-1), { title: 'Büro: 2 troubles', priority: 4 })
 })

@@ -65,7 +65,7 @@ t.test('a move that is turned back leaves the app at home, and nothing on the ta
   const move = fleetctl(`move -y shop core-0${3 - home}`)
   await until(async () => (await head()).transfer?.step === 'unpack', 120_000)
   t.match(await fleetctl('rollback shop'), /^0 /)
-  t.match(await move, /^1 .*turned back/s)
+  t.match(await move, /^1 .*was rolled back/s)
   t.equal((await head()).home.name, `core-0${home}`)
   await until(async () => !(await site.beside(3 - home)).includes('_data.orlop-new'), 60_000)
   t.notMatch(cluster.log, /^\s+at /m, 'no bug has shown its stack')

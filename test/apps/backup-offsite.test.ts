@@ -148,7 +148,7 @@ t.test('SFTP and S3', LONG, async t => {
     await site.lose(2)
     t.match(
       await fleetctl('restore -y shop'),
-      /^0 .*note: its backup machine core-02 is away\n.*shop runs/s,
+      /^0 .*note: its backup machine core-02 is unreachable\n.*shop runs/s,
       name,
     )
     t.equal(await site.read(1), 'three rows')

@@ -37,7 +37,7 @@ t.test('bad settings are refused in one line', LONG, async t => {
     'backups --every 4m': '1 --every takes 5m to 168h, or off, and not "4m"',
     'backups --keep=':
       '1 --keep "" is invalid; count hours, days, weeks and months, each once, as in 24h,7d,4w,6m',
-    'backups shop --skip nothing': '1 --skip "nothing" is no data of shop; it has shop_cache, shop_db',
+    'backups shop --skip nothing': '1 --skip "nothing" is not data of shop; it has shop_cache, shop_db',
     'backups shop --on core-01': '1 --on: core-01 is the home of shop; name another machine',
     'backups --to ftp://host/x --kit k': '1 an off-site place begins with s3:, sftp: or rest:',
     'backups --to rest:http://host/x':
@@ -45,7 +45,7 @@ t.test('bad settings are refused in one line', LONG, async t => {
     'backups --kit compose.yaml':
       '1 compose.yaml exists, and is not the kit of this cluster; name another file',
     'backups shpo': '1 no app "shpo" has data or points; did you mean shop?',
-    'move -y shop core-09': '1 "core-09" is no machine that is up; name one of core-01, core-02, core-03',
+    'move -y shop core-09': '1 "core-09" is not a machine that is up; name one of core-01, core-02, core-03',
     'restore shop': '2 there is no terminal to ask on; add --yes',
   }
   for (const [line, answer] of Object.entries(refusals)) t.equal(await fleetctl(line), `${answer}\n`)

@@ -76,7 +76,7 @@ t.test('a restore takes data and revision back, and keeps what it replaces', LON
   const failed = await fleetctl('deploy -y')
   t.match(
     failed,
-    /^1 .*does not go back unless you run: fleetctl restore shop 2\n.*shop is back at revision 1/s,
+    /^1 .*is not rolled back unless you run: fleetctl restore shop 2\n.*shop is back at revision 1/s,
   )
   await site.write(2, 'half migrated')
   await site.write(2, 'new', 'later')
@@ -89,7 +89,7 @@ t.test('a restore takes data and revision back, and keeps what it replaces', LON
   )
   t.match(
     await fleetctl('restore -y shop 2'),
-    /^0 shop goes back to \d\d:\d\d UTC \(point 2, revision 1\), on core-02\.\n.*shop runs revision 1\n$/s,
+    /^0 shop will be restored to \d\d:\d\d UTC \(point 2, revision 1\), on core-02\.\n.*shop runs revision 1\n$/s,
   )
   t.strictSame([await site.read(2), await readFile(oddPath(2), 'utf8')], ['three rows', 'odd'])
   t.equal(await isThere(`${site.volume(2)}/later`), false)
@@ -132,7 +132,7 @@ t.test('a move takes along what is written until the service has stopped', LONG,
   )
   t.match(
     await fleetctl('move -y shop core-03'),
-    /^0 shop moves from core-02 to core-03.*db: passed on core-03, the home/s,
+    /^0 shop moves from core-02 to core-03.*db: healthy on core-03, the home/s,
   )
   t.strictSame([await site.read(3), await readFile(`${uploads(3)}/picture`, 'utf8')], ['THREE ROWS', 'a cat'])
   t.equal(await isThere(`${site.volume(3)}/gone`), false)
@@ -156,7 +156,7 @@ t.test(
     t.match(
       await fleetctl('restore -y shop'),
       new RegExp(
-        `^0 .*\\(point ${number}, revision 1\\), on core-0${keeper}\\.\ncore-03 is away\\. .*shop runs revision 1\n$`,
+        `^0 .*\\(point ${number}, revision 1\\), on core-0${keeper}\\.\ncore-03 is unreachable\\. .*shop runs revision 1\n$`,
         's',
       ),
     )

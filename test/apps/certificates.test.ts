@@ -91,14 +91,14 @@ test('another authority replaces the certificate at once', async t => {
   t.equal(lasting.issued, 1)
 })
 
-test('a name that leads elsewhere, and an authority that is away, leave the rest as it is', async t => {
+test('a name that leads elsewhere, and a CA that is unreachable, leave the rest as it is', async t => {
   const before = await served(lasting)
   t.match(await laptop.fleetctl('deploy -y --route elsewhere.test=web:80'), /^0 /)
   const refused = await says(/refuses/)
   t.comment(refused)
   t.match(
     refused,
-    /elsewhere.test -> web:80, certificate: none yet; the authority refuses: .*connection refused; elsewhere.test must lead to port 80 .*next try in 2 min/,
+    /elsewhere.test -> web:80, certificate: none yet; the CA refuses: .*connection refused; elsewhere.test must lead to port 80 .*next try in 2 min/,
   )
   astray.clear()
   t.match(await laptop.fleetctl('deploy -y'), /^0 .*~ certificate of elsewhere.test +is ordered again\n/s)
@@ -111,7 +111,7 @@ test('a name that leads elsewhere, and an authority that is away, leave the rest
   t.match(await laptop.fleetctl(`deploy -y --route elsewhere.test= --acme ${brief.url}`), /^0 /)
   const away = await says(/does not answer/)
   t.comment(away)
-  t.match(away, /certificate: 89 days; the authority does not answer: /)
+  t.match(away, /certificate: 89 days; the CA does not answer: /)
   t.equal(await served(lasting), before)
   t.notMatch(laptop.printed + cluster.log, 'PRIVATE KEY')
 })

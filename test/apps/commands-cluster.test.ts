@@ -30,7 +30,7 @@ t.test('an app from its first deploy to its move and its end', { timeout: 170_00
   await write({})
   t.match(
     await fleetctl('deploy -y --home core-02 --scale web=2'),
-    /^0 .*db: passed on core-02, the home.*migrate: done.*web: passed on core-01,core-02\n.*shop runs revision 1\n$/s,
+    /^0 .*db: healthy on core-02, the home.*migrate: done.*web: healthy on core-01,core-02\n.*shop runs revision 1\n$/s,
   )
   t.equal(await fleetctl('deploy -y'), '0 shop: nothing to do\n')
   t.match(await fleetctl('apps shop'), /^0 shop: revision 1, running\n.*\nweb +2\/2 +core-01,core-02 /s)
@@ -60,7 +60,7 @@ t.test('an app from its first deploy to its move and its end', { timeout: 170_00
   t.equal(await fleetctl('export shop shop.tar'), '0 ')
   t.match(
     await fleetctl('deploy -y --home core-01 --restore shop.tar'),
-    /^0 .*db: passed on core-01, the home/s,
+    /^0 .*db: healthy on core-01, the home/s,
   )
   t.equal(await readFile(rows(0), 'utf8'), 'three rows')
   t.match(await fleetctl('undeploy -y --delete-data shop'), /^0 .*shop is removed\n$/s)

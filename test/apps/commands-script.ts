@@ -52,7 +52,7 @@ export class Script {
     await writeFile(join(folder, 'docker'), COMPOSE, { mode: 0o700 })
     await writeFile(join(folder, 'compose.yaml'), 'services: {}\n')
     const peerOf = (name: string) => {
-      if (name !== 'id3') throw new Refusal(503, `${name} is away`)
+      if (name !== 'id3') throw new Refusal(503, `${name} is unreachable`)
       return { name, socketPath: join(folder, 'id3.sock') }
     }
     const scripted = ['GET', 'POST', 'DELETE'].flatMap(method =>

@@ -14,7 +14,7 @@ const FAILURE = {
   revision: 2,
   service: 'web',
   machine: 'core-01',
-  reason: 'it ended 3 times',
+  reason: 'it exited 3 times',
   lines: ['\x1b[2Jboom'],
   mayHaveChangedData: true,
 }
@@ -44,7 +44,7 @@ t.test('deploy plans, and tells each step once', async t => {
     app('running', { services: passed }),
   )
   const steps =
-    'job: starting on core-03\njob: done\nweb: starting on core-01\nweb: passed on core-01,core-02\n'
+    'job: starting on core-03\njob: done\nweb: starting on core-01\nweb: healthy on core-01,core-02\n'
   t.strictSame(
     [seen.status, seen.out, seen.err],
     [0, `${PLANNED}note: a note\n${steps}shop runs revision 2\n`, ''],
@@ -103,11 +103,11 @@ t.test('a roll-out that does not end at its revision is a failure', async t => {
   t.equal(failed.status, 1)
   t.match(
     failed.out,
-    /core-01: it ended 3 times\. Its last lines:\n {2}\\x1b\[2Jboom\nnote: .*\ngoing back.*\nshop is back at revision 1\n$/,
+    /core-01: it exited 3 times\. Its last lines:\n {2}\\x1b\[2Jboom\nnote: .*\nrolling back.*\nshop is back at revision 1\n$/,
   )
   t.match(await rolling(app('returning', BACK), app('running', BACK)), {
     status: 1,
-    out: /somebody has turned/,
+    out: /somebody is rolling the app back/,
   })
   t.match(await rolling(app('running', { target: 3, good: 3 })), { status: 1, out: /is at revision 3/ })
   t.match(await rolling(app('failed', { good: 0, failure: FAILURE })), {
@@ -183,7 +183,7 @@ t.test('seeds go up after the plan', async t => {
 
 t.test('rollback and undeploy wait for their end', async t => {
   const turned = await fleetctl('rollback shop', app('rolling'), app('returning', BACK), app('running', BACK))
-  t.strictSame([turned.status, turned.out], [0, 'going back to revision 1\nshop runs revision 1\n'])
+  t.strictSame([turned.status, turned.out], [0, 'rolling back to revision 1\nshop runs revision 1\n'])
   const home = { id: 'id2', name: 'core-02', isUp: true }
   const removing = [app('running', { home }), app('removing', { home })]
   const kept = await fleetctl('undeploy -y shop', ...removing, app('removed', { home }))
@@ -206,7 +206,7 @@ t.test('apps says what is down, and why', async t => {
     'SERVICE  READY  MACHINES         WHY',
     'db       0/1    -                waits for core-02',
     'web      2/2    core-01,core-03',
-    'data: on core-02, which is away',
+    'data: on core-02, which is unreachable',
     'revisions: 1, 2',
     '',
   ])
@@ -226,7 +226,7 @@ t.test('logs reads each unit through an appd of an older release, and takes up n
   const lines = (index: number, count: number) =>
     `web.${index} | ${count} of shop.web.r2@${index}.service on id${index}\nweb.${index} |\nweb.${index} | a\tb\\x1b\\u2028c\n`
   const err = `the machine that answers runs an older release, and may lack lines; update it, or use fleetctl journal --ssh UNIT
-core-02: id2 is away; its lines are missing
+core-02: id2 is unreachable; its lines are missing
 `
   t.strictSame([once.status, once.out, once.err], [1, lines(1, 20) + lines(3, 20), err])
   const [first, second] = [at(instance(1, 'passed')), at(instance(1, 'passed'), instance(3, 'starting'))]

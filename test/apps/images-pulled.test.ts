@@ -68,7 +68,7 @@ t.test('a pulled image goes only when each app has let go of it, also after a re
   for (const [name, goes, looksOf, unreadable] of [
     ['a revision names it', false, facts => [[appWith(2, facts)]]],
     ['another app names it', false, facts => [[appWith(9), appWith(1, facts, { name: 'blog' })]]],
-    ['etcd is away', false, () => [undefined]],
+    ['etcd is unreachable', false, () => [undefined]],
     ['etcd is empty', false, () => [[]]],
     ['etcd has only another app', false, () => [[appWith(9, undefined, { name: 'blog' })]]],
     ['etcd is older', false, () => [[appWith(1)]]],

@@ -307,7 +307,7 @@ t.test('a machine that is away is named, and an old one gives what it can', asyn
     [1, linesOf('web.3         | old', 'web.1         | here', 'agent.core-01 | everywhere')],
   )
   t.match(err.split('\n'), [
-    /^core-04 is away; its lines are missing$/,
+    /^core-04 is unreachable; its lines are missing$/,
     /^core-02: appd on core-02 does not answer: .*; its lines are missing$/,
     /^core-03 runs an older release, and may lack lines; /,
     /^$/,

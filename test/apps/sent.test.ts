@@ -52,7 +52,7 @@ test('a change of the last layer sends only that, and a machine that joins later
   const third = await cluster.join(ROUND_MS)
   await until(() => sentOn(third).length === 1, SOON_MS)
   t.ok(sentOn(first).includes(sentOn(third)[0]))
-  t.match(await laptop.fleetctl('deploy -y --scale front=3'), /front: passed on core-01,core-02,core-03/)
+  t.match(await laptop.fleetctl('deploy -y --scale front=3'), /front: healthy on core-01,core-02,core-03/)
 })
 
 test('an image of another architecture changes nothing', async t => {

@@ -32,7 +32,7 @@ t.test('instances that start at once get their image, networks and a drained con
     [{ 'orlop.app': 'shop' }, {}],
   )
   await t.rejects(m.create('shop.web.r2@1'), { message: 'shop has no revision with this unit' })
-  await t.rejects(m.create('../x'), { message: 'this is no unit of an app' })
+  await t.rejects(m.create('../x'), { message: 'this unit does not belong to an app' })
 })
 
 t.test('no network is made while Docker is outside the mesh', async t => {
@@ -75,7 +75,7 @@ t.test('a container restarts while etcd is away, and etcd wins when it answers',
   const text = () => readFileSync(`${m.root}/run/apps/shop/files/web.r1/0`, 'utf8')
   m.deploy([withFile('one')])
   m.world.etcd = 'down'
-  await t.rejects(m.create('shop.web.r1@1'), { message: 'etcd is away' })
+  await t.rejects(m.create('shop.web.r1@1'), { message: 'etcd is unreachable' })
   const ids = new Set<string>()
   for (const etcd of ['up', 'down', 'silent'] as const) {
     m.world.etcd = etcd
@@ -165,7 +165,7 @@ t.test('the sweep removes old copies, and all of an app that has gone', async t 
   m.apps.delete('host-app')
   m.world.etcd = 'down'
   await m.units.sweep()
-  t.ok(existsSync(`${m.root}/run/apps/shop`), 'nothing goes while etcd is away')
+  t.ok(existsSync(`${m.root}/run/apps/shop`), 'nothing goes while etcd is unreachable')
   m.world.etcd = 'up'
   await m.units.sweep()
   t.strictSame(readdirSync(`${m.root}/run/apps`), ['other'])

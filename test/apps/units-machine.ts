@@ -46,7 +46,7 @@ export async function openMachine(t: Test) {
       apps: () => (world.etcd === 'up' ? apps : undefined),
       unreadable: () => new Map(),
       async read(app) {
-        if (world.etcd === 'down') throw new UserError('etcd is away')
+        if (world.etcd === 'down') throw new UserError('etcd is unreachable')
         return world.etcd === 'up' ? apps.get(app) : await new Promise<never>(() => {})
       },
     },

@@ -53,7 +53,7 @@ t.test('without a check a container must still run 5 s after it got its names', 
   await m.ready(UNIT)
   t.strictSame([m.mesh, m.world.now], [[`undrain ${NAME}`], 5000])
   m.play(() => m.fake.end(NAME, 3))
-  await t.rejects(m.ready(UNIT), { message: 'the container ended with status 3' })
+  await t.rejects(m.ready(UNIT), { message: 'the container exited with status 3' })
 })
 
 t.test('a container that ends with 0 has passed, although Docker calls it unhealthy', async t => {
@@ -113,7 +113,7 @@ t.test('a closed port is named with those that are open, and one on the loopback
   await m.ready(UNIT)
   t.strictSame([m.mesh, m.world.now], [[`undrain ${NAME}`], 65_000])
   t.strictSame(m.lines, [
-    'waiting until port 9229 accepts connections from outside the container, which listens on 127.0.0.1:9229, 80. It passes without that after a minute',
+    'waiting until port 9229 accepts connections from outside the container, which listens on 127.0.0.1:9229, 80. It counts as healthy without that after a minute',
   ])
 })
 

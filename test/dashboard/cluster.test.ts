@@ -106,7 +106,7 @@ t.test('a lost tunnel is named with its time, and page and journal go on after i
   await journal.getByText('while reading').waitFor()
   const mend = await served.cutTunnel()
   await trouble('the tunnel could not be opened').waitFor()
-  t.match(await trouble('tunnel').textContent(), /^no connection to 203\.0\.113\.7 since \d\d:\d\d:\d\d/)
+  t.match(await trouble('tunnel').textContent(), /^no connection to 203\.0\.113\.7 \(since \d\d:\d\d:\d\d/)
   t.equal(await page.locator('.stale article').count(), 1, 'the app stays, in grey')
   await print(home, DB, ['during the outage'])
   await mend()
@@ -134,10 +134,10 @@ t.test('a unit of no app fails, and goes while its panel is open', { timeout }, 
 
 t.test('a failed roll-out has its reason and last lines', { timeout }, async t => {
   await cluster.deploy(reader({ CRASH: '1', DB_PASSWORD: 'marked-7c1e' }))
-  await says('reader: revision 2 failed, back at revision 1')
+  await says('reader: revision 2 failed, rolled back to revision 1')
   t.match(
     await trouble('revision 2').textContent(),
-    /app on core-0\d: it ended 3 times.*cannot start with CRASH=1/s,
+    /app on core-0\d: it exited 3 times.*cannot start with CRASH=1/s,
   )
   t.notMatch(await page.content(), 'marked-7c1e')
 })
@@ -145,10 +145,13 @@ t.test('a failed roll-out has its reason and last lines', { timeout }, async t =
 t.test('the home dies', { timeout }, async t => {
   await cluster.killAppd(home)
   await home.fleet.node.kill()
-  await says('core-02 is away')
+  await says('core-02 is unreachable')
   await trouble('waits for core-02, which has its data').waitFor()
-  t.match(await trouble('core-02 is away').textContent(), /since \d\d:\d\d:\d\d.*It has the data of reader/)
-  t.match(await page.title(), /^✕ core-02 is away/)
+  t.match(
+    await trouble('core-02 is unreachable').textContent(),
+    /since \d\d:\d\d:\d\d.*It has the data of reader/,
+  )
+  t.match(await page.title(), /^✕ core-02 is unreachable/)
 })
 
 t.test('the end of fleetctl is said too', { timeout }, async t => {

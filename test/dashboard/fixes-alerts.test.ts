@@ -98,7 +98,7 @@ t.test(
     short.pass(1)
     short.run(RELEASE, 0, 1, 2)
     short.lose(2)
-    t.match(short.pass(10).join(), /^core-2 is away[^\n,]*$/)
+    t.match(short.pass(10).join(), /^core-2 has been unreachable[^\n,]*$/)
   },
 )
 
@@ -156,13 +156,13 @@ t.test('a dead builder gives one alert, and its restart hides no overdue fix', a
   const cluster = new Watched(offered({ ranAt: NOW - 29 * HOUR_MS, patienceMs: 14 * HOUR_MS }))
   cluster.lose(0)
   t.strictSame(cluster.pass(180), [
-    'core-0 is away since 14:00 UTC. It is the builder, so no fixes arrive. If it is gone for good, orlop cluster remove core-0 replaces the builder',
+    'core-0 has been unreachable since 14:00 UTC. It is the builder, so no fixes arrive. If it is gone for good, orlop cluster remove core-0 replaces the builder',
   ])
   cluster.seen.health.mesh.shift()
   delete cluster.seen.listing.names[idOf(0)]
   t.match(
     cluster.pass(2),
-    [/^the fix of openssl has waited .* has ended no run/],
+    [/^the fix of openssl has waited .* has not finished a run/],
     'once removed, it explains nothing',
   )
   const restarting = new Watched(offered({ patienceMs: HOUR_MS }))

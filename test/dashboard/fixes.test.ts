@@ -95,11 +95,11 @@ t.test('all signs of a stop are one trouble', async t => {
     ],
     [
       { ranAt: ago(31) },
-      'bad | the builder on core-0 has ended no run since 2026-12-30 07:00 UTC | no fixes arrive without it',
+      'bad | the builder on core-0 has not finished a run since 2026-12-30 07:00 UTC | no fixes arrive without it',
     ],
     [
       { ranAt: ago(31), running: { step: 'build', since: ago(9) } },
-      'bad | the builder on core-0 has ended no run since 2026-12-30 07:00 UTC | a run has been at the step "build" since 05:00 UTC',
+      'bad | the builder on core-0 has not finished a run since 2026-12-30 07:00 UTC | a run has been at the step "build" since 05:00 UTC',
     ],
     [
       { ranAt: ago(-25) },
@@ -134,7 +134,7 @@ t.test('people read of the last run, the release and what waits', async t => {
     '  openssl 3.5.9-1 → 3.5.10-1, names CVE-2026-1, CVE-2026-2 and 3 more (since 02:00 UTC; release 2026.1231.0 is missing on 1 of 2 machines)',
   ])
   t.strictSame(fixesLines(reportWith({ hasRun: undefined }), [], NOW), [
-    'The builder on core-0 was set up at 02:00 UTC, and has ended no run yet',
+    'The builder on core-0 was set up at 02:00 UTC, and has not finished a run yet',
     'No fix waits',
   ])
   const lines = fixesLines(reportWith({ fixes: Array(200).fill(fixOf()) }), [], NOW)

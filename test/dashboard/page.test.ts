@@ -138,8 +138,11 @@ t.test('the one file shows what fleet knows without appd, and that etcd is away'
   await page.getByText('hello.service line 5000 on a').waitFor()
   await page.getByRole('button', { name: 'Close' }).click()
   process.kill(fleet.etcdPid, 'SIGSTOP')
-  await says('etcd is away')
-  t.match(await page.locator('.troubles li').textContent(), /^etcd is away since \d\d:\d\d:\d\d.*etcd/)
+  await says('etcd is unreachable')
+  t.match(
+    await page.locator('.troubles li').textContent(),
+    /^etcd is unreachable \(since \d\d:\d\d:\d\d.*etcd/,
+  )
   process.kill(fleet.etcdPid, 'SIGCONT')
   await says('all is well')
 

@@ -96,7 +96,7 @@ t.test('the first line, and the troubles in their order', async t => {
   const certificates = [
     { host: 'good.example.com', expiresAt: NOW + 1, isOwn: false, why: '' },
     { host: 'old.example.com', expiresAt: NOW, isOwn: true, why: '' },
-    { host: 'new.example.com', isOwn: false, why: 'the authority refuses' },
+    { host: 'new.example.com', isOwn: false, why: 'the CA refuses' },
   ]
   const ingress = { troubles: ['port 80 is not published on core-1: another program holds it'], certificates }
   Object.assign(app, { phase: 'running', ingress })
@@ -110,22 +110,26 @@ t.test('the first line, and the troubles in their order', async t => {
   const machines = seen.machines.slice(0, 2)
   Object.assign(seen, { gone: goneAfter(seen, machines, NOW), machines })
   t.strictSame(troubles(), [
-    'bad | core-2 is away | fleet has lost its heartbeat',
+    'bad | core-2 is unreachable | fleet has lost its heartbeat',
     'bad | shop: web is down | starts on core-0',
     'bad | shop: the certificate of old.example.com has expired | ',
     'bad | a.service has failed on core-0 | ',
-    'warn | core-0 fell back from version 0.2.0 | no network',
+    'warn | core-0 rolled back from version 0.2.0 | no network',
     'warn | core-1 is short of disk space | /var is 90 % full',
-    'warn | shop: the certificate of new.example.com is missing | the authority refuses',
+    'warn | shop: the certificate of new.example.com is missing | the CA refuses',
     'warn | shop: port 80 is not published on core-1 | another program holds it',
     'warn | b.service keeps restarting on core-0 | ',
   ])
-  t.equal(said(), 'core-2 is away, and 8 more troubles')
+  t.equal(said(), 'core-2 is unreachable, and 8 more troubles')
   seen.listing.lockHolders = [idOf(2)]
-  t.ok(troubles().includes('warn | core-2 is away | it holds the reboot lock, so it is probably rebooting'))
+  t.ok(
+    troubles().includes(
+      'warn | core-2 is unreachable | it holds the reboot lock, so it is probably rebooting',
+    ),
+  )
   t.strictSame(goneAfter(seen, seenOf(3).machines, NOW), [], 'it has returned')
-  seen.away = { what: 'etcd is away', why: 'no leader', since: 5 }
-  t.strictSame(troubles(), ['bad | etcd is away | no leader'])
+  seen.away = { what: 'etcd is unreachable', why: 'no leader', since: 5 }
+  t.strictSame(troubles(), ['bad | etcd is unreachable | no leader'])
 })
 
 t.test('an unhealthy service is a trouble, and a row has its memory, restarts and last exit', async t => {

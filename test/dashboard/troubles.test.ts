@@ -63,7 +63,7 @@ t.test('a dead home has two troubles, and the rest are effects', async t => {
   const row = { name: 'reader', home, last: { at: NOW - 600_000 }, overdueAt: NOW, problems: {} }
   seen.apps = { apps: [appOf('reader', { home, services })], unreadable: [], backups: { apps: [row] } }
   t.strictSame(linesOf(seen), [
-    'bad | core-2 is away | It has the data of reader',
+    'bad | core-2 is unreachable | It has the data of reader',
     'bad | reader: db is down | Its last backup is of 14:15 | fleetctl restore reader',
     'bad | reader: web is down | restarts on core-0: no database | effect',
     'bad | the backup of reader is overdue | no point has been made | fleetctl backups reader | effect',
@@ -90,7 +90,7 @@ t.test('a member of the mesh is missed until it is removed', async t => {
   lose(seen, 1)
   t.equal(
     linesOf(seen)[0],
-    'bad | core-1 is away | fleet has lost its heartbeat | restart of 01',
+    'bad | core-1 is unreachable | fleet has lost its heartbeat | restart of 01',
     'it was drained',
   )
   seen.health.mesh.splice(1, 1)
@@ -121,14 +121,14 @@ t.test("no alert has a container's words, and a stop by hand is intended", async
     }),
     short('cron', 'stopped', 'was stopped'),
   ]
-  const reason = 'it has not passed in 5 min: its check says: SECRET'
+  const reason = 'it has not become healthy in 5 min: its check says: SECRET'
   const failure = { revision: 2, service: 'web', machine: 'core-0', reason, lines: ['SECRET'] }
   seen.apps.apps = [appOf('reader', { services, failure })]
   t.strictSame(linesOf(seen), [
     'bad | reader: db is down | unhealthy on core-0',
     'bad | reader: web is down | restarts on core-0; it ran out of memory, and was killed (status 137)',
     'bad | reader: cron is down | was stopped | intended',
-    'warn | reader: revision 2 failed, back at revision 1 | web on core-0: it has not passed in 5 min | fleetctl apps reader | urgent',
+    'warn | reader: revision 2 failed, rolled back to revision 1 | web on core-0: it has not become healthy in 5 min | fleetctl apps reader | urgent',
   ])
 })
 

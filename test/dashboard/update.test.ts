@@ -40,6 +40,6 @@ t.test('an update, from its download to the last machine', async t => {
   const up = seen.machines.slice(0, 2)
   Object.assign(seen, { gone: goneAfter(seen, up, 0), machines: up })
   seen.facts.delete(idOf(2))
-  t.strictSame(shown(), ['2/3', 'core-2 is away', '', '', 'away, holds the reboot lock'])
+  t.strictSame(shown(), ['2/3', 'core-2 is unreachable', '', '', 'unreachable, holds the reboot lock'])
   t.equal(overviewOf(seenOf(3), 0).update, undefined)
 })

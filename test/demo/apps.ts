@@ -20,7 +20,7 @@ async function fleetctl(line: string, wanted = 0): Promise<void> {
   const { child, ended } = lab.start(...line.split(' '))
   for (const stream of [child.stdout!, child.stderr!]) stream.pipe(process.stdout, { end: false })
   const { status } = await ended
-  if (status !== wanted) throw new Error(`fleetctl ended with status ${status}, not ${wanted}`)
+  if (status !== wanted) throw new Error(`fleetctl exited with status ${status}, not ${wanted}`)
 }
 
 async function changeApp(variable: string, wanted: number): Promise<void> {

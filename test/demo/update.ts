@@ -95,7 +95,7 @@ async function withoutServer(maker: Releases): Promise<boolean> {
   await check()
   await until('the first machine gives it up', async () => lock.failed.has(bad) && lock.holders.length === 0)
   tell(`locksmithctl status\n${await said('core-01', 'locksmithctl status')}`)
-  const refusal = `sudo journalctl --quiet -u 'locksmithd*' -o cat | grep -F '${bad} fell back' | tail -n 1`
+  const refusal = `sudo journalctl --quiet -u 'locksmithd*' -o cat | grep -F '${bad} was rolled back' | tail -n 1`
   const tried: string[] = []
   for (const name of NAMES) {
     await until(`${name} knows of the failure`, async () => (await said(name, refusal)) !== '')

@@ -61,7 +61,7 @@ for (const driver of ['API', 'etcd', 'original'] as const) {
     t.match(rolled.ran.at(-1), / core@10\.0\.0\.2 -- sudo systemctl restart g\.service$/)
     t.match(await run('restart --rolling g.service', { programStatus: 255 }), {
       status: 1,
-      err: /^Unit g\.service was not restarted on machine [ab]{8}\.\.\.: .* SSH ended with status 255\n$/,
+      err: /^Unit g\.service was not restarted on machine [ab]{8}\.\.\.: .* SSH exited with status 255\n$/,
     })
     t.match(await run('destroy g.service'), { status: 0 })
   })

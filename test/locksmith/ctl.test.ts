@@ -124,7 +124,7 @@ t.test('versions that fell back', async t => {
   state.need = { version: '1.5.0', slot: 'b' }
   t.match(await run('reboot'), {
     status: 1,
-    err: /1\.5\.0, which waits for the restart, fell back on m1: .* retry 1\.5\.0/s,
+    err: /1\.5\.0, which waits for the restart, was rolled back on m1: .* retry 1\.5\.0/s,
   })
   t.equal(state.reboots, 0)
   t.match(await run('retry', '1.5.0'), { status: 0, out: '' })

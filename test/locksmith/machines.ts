@@ -98,7 +98,10 @@ export async function restartTwo(t: Test, { settings, call, semaphore }: Etcd): 
   await writeFile(a.bootComplete, '')
   await until('a has freed it', () => second.isOver() || undefined)
   t.equal(await a.machine.holding(), undefined)
-  await until('b knows', () => waiting.lines.some(line => line.includes('1.5.0 fell back on a')) || undefined)
+  await until(
+    'b knows',
+    () => waiting.lines.some(line => line.includes('1.5.0 was rolled back on a')) || undefined,
+  )
   t.equal(b.isRestarting(), undefined)
   t.match(
     (await call('status')).out,

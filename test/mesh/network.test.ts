@@ -200,7 +200,7 @@ t.test(
     await m.start()
     await m.network.mend()
     t.strictSame(m.network.warnings(), [
-      '10.184.8.0/21 is no block of 10.64.0.0/13 any more: restart Docker for a new block',
+      '10.184.8.0/21 is no longer a block of 10.64.0.0/13: restart Docker for a new block',
     ])
     t.equal(await m.lease(), '10.64.8.0/21')
     t.strictSame([m.network.warnings(), await place.get(`${SUBNETS}/10.184.8.0-21`)], [[], undefined])

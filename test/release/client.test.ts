@@ -47,5 +47,5 @@ t.test('the client waits for its own check when another runs before it', async t
 
 t.test('the client does not wait for an update whose agent has died', async t => {
   const GetDetails = [details('DOWNLOADING', true), LOST, details('DOWNLOADING', false)]
-  t.match(await update(t, { GetDetails }), { code: 1, stderr: /ended during the update; run this again/ })
+  t.match(await update(t, { GetDetails }), { code: 1, stderr: /exited during the update; run this again/ })
 })

@@ -102,7 +102,7 @@ t.test('failures', async t => {
   await t.test('of Docker, in the middle of a frame', async t => {
     const { output, ended } = attach(t)
     output.write(frame('never whole\n').subarray(0, 13))
-    t.match(await ended(), { out: /^never$/, err: /has not told how web\.1 ended/, code: 125 })
+    t.match(await ended(), { out: /^never$/, err: /has not reported how web\.1 exited/, code: 125 })
   })
   const refusal = 'HTTP/1.0 404 Not Found\r\n\r\n{}'
   for (const odd of [{ heads: [refusal, WAITING] }, { heads: ['', refusal] }, { env: { LISTEN_FDS: '' } }])

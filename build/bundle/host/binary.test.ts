@@ -180,7 +180,7 @@ t.test('the single binary', async t => {
     const { startMs, ...sizes } = await measureBinary(binary, 'talker')
     t.strictSame(sizes, { bundleBytes: binary.bundleBytes, binaryBytes: binary.size })
     t.ok(startMs.min > 1 && startMs.min <= startMs.median, JSON.stringify(startMs))
-    await t.rejects(measureBinary(binary, 'nothing'), /nothing --help of .* ended with status 2/)
+    await t.rejects(measureBinary(binary, 'nothing'), /nothing --help of .* exited with status 2/)
   })
 })
 

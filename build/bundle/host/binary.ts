@@ -256,7 +256,7 @@ async function runPacker(work: string, { tools, signal, arch = OWN_ARCH }: Binar
   })
   if (status === 0) return
   if (child.signalCode === 'SIGKILL')
-    throw new UserError('pkg was ended by SIGKILL', 'it needs 1.1 GiB of memory or swap')
+    throw new UserError('pkg was killed by SIGKILL', 'it needs 1.1 GiB of memory or swap')
   const lines = Buffer.concat(output).toString().trim().split('\n')
   // An uncaught error ends with its stack and Node's version, which say nothing of the cause.
   const cause = lines.find(line => /^\w*Error\b/.test(line)) ?? lines.slice(-3).join('; ')

@@ -41,6 +41,6 @@ async function timeStart(path: string, program: string): Promise<number> {
     child.on('error', reject)
     child.on('exit', resolve)
   })
-  if (status !== 0) throw new Error(`${program} --help of ${path} ended with status ${status}`)
+  if (status !== 0) throw new Error(`${program} --help of ${path} exited with status ${status}`)
   return performance.now() - begin
 }

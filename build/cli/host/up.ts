@@ -313,7 +313,7 @@ class Start {
     const boot = await watchBoot(machine, beside, this.#context, member === undefined || name === tried)
     if (this.#parsed.text('image') !== undefined && (await ignoresMesh(machine.ssh, options.firmwareFiles)))
       this.#context.progress.note(
-        `${name} is open, because its release has no mesh, and an update would cut it off from machines that stay open; take coreos.mesh out of the user-data, and start the cluster anew`,
+        `${name} is open, because its release has no mesh, and an update would cut it off from machines that stay open; take coreos.mesh out of the user-data, and recreate the cluster`,
       )
     const kind = options.arch === DEFAULT_ARCH ? (shape.firmware ?? 'bios') : options.arch
     const at = member === undefined ? '' : ` at ${member.address}`

@@ -57,7 +57,7 @@ export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): 
     const [status, killer] = await once(child, 'close')
     if (status === 0) return
     const hint = killer === 'SIGKILL' ? 'the machine may lack memory' : undefined
-    const why = killer ? `it was ended by ${killer}` : last
+    const why = killer ? `it was killed by ${killer}` : last
     throw new UserError(job.isLookOnly && !killer ? why : `the build has failed: ${why}`, hint)
   }
 }

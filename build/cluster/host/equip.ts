@@ -79,7 +79,7 @@ export async function settleBuilder(
     const shell = await session.reach.machine(machine)
     if (machine.name === wanted) await equip(session, machine, seen, wish)
     else if (seen.order !== undefined)
-      await shown(session, `${machine.name}: taking the builder away`, () => shell.run(DISMISS))
+      await shown(session, `${machine.name}: removing the builder`, () => shell.run(DISMISS))
   }
 }
 

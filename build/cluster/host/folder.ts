@@ -193,7 +193,7 @@ async function machineFiles(path: string): Promise<string[]> {
   const files: string[] = []
   for (const name of await names('machines')) {
     if (!MACHINE_NAME.test(name.replace(/\.yml$/, '')))
-      throw refuse(`machines/${name}`, 'name it NAME.yml, or take it away')
+      throw refuse(`machines/${name}`, 'name it NAME.yml, or remove it')
     if (name.endsWith('.yml')) files.push(`machines/${name}`)
     else
       for (const file of await names(`machines/${name}`)) {

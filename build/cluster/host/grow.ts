@@ -139,7 +139,7 @@ async function findRelease(
     if (!(await releases.versions()).includes(wanted))
       throw new UserError(
         `neither this computer nor the cluster has release ${wanted}`,
-        'run `orlop cluster update --now`, and make a disc anew',
+        'run `orlop cluster update --now`, and make a new disc',
       )
   }
   return version

@@ -30,7 +30,7 @@ export async function survey(
     try {
       const seen = readSurvey(await shell.run(scriptFor(machine)))
       const isOwn = seen.identity?.id === session.folder.settings.id && seen.identity.name === machine.name
-      return isOwn ? { machine, seen } : { machine, trouble: 'it is no machine of this cluster any more' }
+      return isOwn ? { machine, seen } : { machine, trouble: 'it is no longer a machine of this cluster' }
     } catch (error) {
       if (!(error instanceof Unreachable)) throw error
       await shell.hangUp()

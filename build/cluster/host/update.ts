@@ -52,10 +52,7 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   const server = needServer(session, cluster)
   const isHere = folder.settings.builder === 'here'
   if (losesKeys(cluster, folder.settings))
-    throw new UserError(
-      'cluster.yml has taken the builder away or moved it',
-      'run `orlop cluster apply` first',
-    )
+    throw new UserError('cluster.yml has removed or moved the builder', 'run `orlop cluster apply` first')
   if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
   if (isHere) await releases.unlock()
   const version = await withLock(session, cluster, async () => {

@@ -48,7 +48,8 @@ export function obstacleOf(link: Link, links: readonly Link[]): string | undefin
   if (link.master !== '' && !links.some(other => other.name === link.master && other.kind === 'bond')) {
     return `is a part of ${link.master}`
   }
-  if (kind !== 'card' && !stackOf(link, links).some(lower => lower.kind === 'card')) return 'is on no card'
+  if (kind !== 'card' && !stackOf(link, links).some(lower => lower.kind === 'card'))
+    return 'has no physical interface'
   if (kind === 'vlan') return (whole(options.id) ?? Infinity) < 4095 ? undefined : 'has no valid VLAN id'
   if (kind === 'bond') {
     const odd = BOND_WORDS.find(([key, , valid, usual]) => {
@@ -63,7 +64,7 @@ export function obstacleOf(link: Link, links: readonly Link[]): string | undefin
     other.kind === 'card' &&
     other.permanentMac === permanentMac &&
     !(link.driver === HYPER_V && other.driver !== HYPER_V)
-  return links.some(isTwin) ? 'shares its hardware address with another card' : undefined
+  return links.some(isTwin) ? 'shares its hardware address with another interface' : undefined
 }
 
 /** `describeDevice` returns a link without its addresses. Neither it nor any of `kept` may have an obstacle. */

@@ -310,7 +310,7 @@ t.test('refusals', async t => {
     ],
     [
       { links: [PUBLIC, link('eth1', 1)] },
-      `${through} eth0, which shares its hardware address with another card`,
+      `${through} eth0, which shares its hardware address with another interface`,
     ],
     [
       { links: tunnel, routes4: [...ROUTES, { dst: '128.0.0.0/1', dev: 'wg0' }] },
@@ -326,11 +326,11 @@ t.test('refusals', async t => {
     ],
     [
       { routes4: [{ dst: 'default', nexthops: hops }] },
-      'the default route has several next hops, or one that is no IPv4 gateway',
+      'the default route has several next hops, or one that is not an IPv4 gateway',
     ],
     [
       { routes4: [via('default', '203.0.113.1', 'eth0', { prefsrc: '192.0.2.9' })] },
-      'the source of the default route is no address of eth0',
+      'the source of the default route is not an address of eth0',
     ],
     [{ resolver: 'nameserver 127.0.0.1' }, 'no name server is known that Orlop could reach'],
     [{ routes4: [] }, 'the main routing table has no IPv4 default route'],

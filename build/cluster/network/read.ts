@@ -146,8 +146,9 @@ function refusalsOf(
     link => link.name === way.link && link.addresses.some(({ address }) => address === source),
   )
   if (refusals.length === 0 && !isOwn)
-    refusals.push(`the source of the default route is no address of ${way.link}`)
-  if (!way.isPlain) refusals.push('the default route has several next hops, or one that is no IPv4 gateway')
+    refusals.push(`the source of the default route is not an address of ${way.link}`)
+  if (!way.isPlain)
+    refusals.push('the default route has several next hops, or one that is not an IPv4 gateway')
   for (const { table, from } of rules) {
     if (from === undefined || !isInNetwork(source ?? '', from)) continue
     // Amazon Linux has a rule for each address, whose table may only repeat the main one.

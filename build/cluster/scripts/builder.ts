@@ -68,7 +68,7 @@ export const FORGET_REPORT: Script = script(
 )
 
 export const DISMISS: Script = script(
-  'taking the builder away',
+  'removing the builder',
   sh`systemctl stop orlop-builder.timer orlop-builder-again.timer ${UNIT}
 rm -rf ${KEYS_PLACE}
 rm -rf ${BUILDER_FOLDER}`,

@@ -86,4 +86,7 @@ export const JUMP: Script = script(
 )
 
 /** Unlike `restart`, this does not start a timer that the installer has stopped. */
-export const PUT_OFF: Script = script('putting off the way back', sh`systemctl try-restart ${WAY_BACK_TIMER}`)
+export const PUT_OFF: Script = script(
+  'postponing the return to the old system',
+  sh`systemctl try-restart ${WAY_BACK_TIMER}`,
+)

@@ -16,7 +16,7 @@ t.test('more than a pipe holds comes through whole', async t => {
 
 t.test('output is not trusted before the status is known', async t => {
   await t.rejects(through(script('cat; echo corrupt >&2; exit 1')), { message: 'corrupt' })
-  await t.rejects(through(script('exit 2')), { message: 'xz ended with status 2' })
+  await t.rejects(through(script('exit 2')), { message: 'xz exited with status 2' })
 })
 
 t.test('failures of the host have a code', async t => {

@@ -34,7 +34,8 @@ export async function* unxzNatively(
     const [[status, signal], complaint] = await ended
     // The code marks a failure of the host, so that the package is not discarded as damaged.
     if (signal !== null) throw Object.assign(new Error(`xz was killed by ${signal}`), { code: 'EINTR' })
-    if (status !== 0) throw new Error(complaint.trim().split('\n').at(-1) || `xz ended with status ${status}`)
+    if (status !== 0)
+      throw new Error(complaint.trim().split('\n').at(-1) || `xz exited with status ${status}`)
   } finally {
     source.destroy()
     child.kill('SIGKILL')

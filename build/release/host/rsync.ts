@@ -99,7 +99,7 @@ export class Destination {
         const lines = stderr
           .split(/\r?\n/)
           .filter(line => line !== '' && !/^(Warning|rsync error):/.test(line))
-        const reason = printable(lines[0] ?? `rsync ended with status ${cause.code}`)
+        const reason = printable(lines[0] ?? `rsync exited with status ${cause.code}`)
         const hint =
           'check that the folder exists and that this user may write to it, then run the command again'
         fail(new UserError(`cannot ${verb} ${this.name}: ${reason}`, hint, { cause }))

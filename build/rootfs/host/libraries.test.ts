@@ -32,7 +32,7 @@ t.test('what is no ELF file is told from a broken one', async t => {
   t.throws(() => readElf(reader(good.subarray(0, 100))), /outside the file/)
   const strings = Buffer.from(good)
   strings.writeBigUInt64LE(99n, 64 + 3 * 56 + 8)
-  t.throws(() => readElf(reader(strings)), /name lies outside/)
+  t.throws(() => readElf(reader(strings)), /name is outside/)
   const nowhere = Buffer.from(good)
   nowhere.writeBigUInt64LE(0n, 64 + 32)
   t.throws(() => readElf(reader(nowhere)), /outside all segments/)

@@ -7,7 +7,7 @@ const NOW = Date.parse('2026-03-04T14:25:00Z')
 const AWAY = {
   key: 'away 2',
   level: 'bad',
-  what: 'core-02 is away',
+  what: 'core-02 is unreachable',
   why: 'It has the data of reader',
   since: NOW - 240_000,
 }
@@ -26,7 +26,7 @@ const outboxOf = (...changes) => ({
 t.test('the three kinds of URL', async t => {
   const outbox = outboxOf(['opened', AWAY], ['closed', DISK])
   const text =
-    'core-02 is away since 14:21 UTC. It has the data of reader\nResolved: core-01 is short of disk space'
+    'core-02 has been unreachable since 14:21 UTC. It has the data of reader\nResolved: core-01 is short of disk space'
   t.strictSame(postOf('text', 'shop', outbox, NOW), {
     headers: {
       'Content-Type': 'text/plain; charset=utf-8',
@@ -46,7 +46,7 @@ t.test('the three kinds of URL', async t => {
   })
   t.match(
     postOf('text', 'shop', outboxOf(['still', AWAY]), NOW + 86_400_000).body,
-    /^Still: core-02 is away since 2026-03-04 14:21 UTC/,
+    /^Still: core-02 has been unreachable since 2026-03-04 14:21 UTC/,
   )
   t.equal(postOf('text', 'shop', outboxOf(['closed', AWAY]), NOW).headers.Priority, 'default')
 })

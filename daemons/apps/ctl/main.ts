@@ -8,7 +8,7 @@ import { SiteAway } from '../world.ts'
 const HELP = `appctl lets the unit of an app ask this machine's appd. People use fleetctl instead.
 
 usage: appctl create UNIT   checks its data, gets its image, and creates its container
-       appctl ready UNIT    waits until the container has passed, and gives it its names
+       appctl ready UNIT    waits until the container is healthy, and gives it its names
 `
 /** appd or meshd may restart, and etcd may be away for a while. */
 const TRIES_MAX = 30

@@ -96,11 +96,11 @@ export function whyOf(errors: string, host: string): string {
     printable(text.replaceAll(/\\(["\\])/g, '$1').slice(0, WHY_LENGTH_MAX))
   if (detail !== undefined) {
     const isUnreached = /:(connection|dns|unauthorized|incorrectResponse|tls)$/.test(type ?? '')
-    return `the authority refuses: ${line(detail)}${isUnreached ? `; ${dnsHint(detail, host)}` : ''}`
+    return `the CA refuses: ${line(detail)}${isUnreached ? `; ${dnsHint(detail, host)}` : ''}`
   }
   const lost = /curl_\w+: \w+ \S+ failed: (.*)/.exec(errors)?.[1]
-  if (lost !== undefined) return `the authority does not answer: ${line(lost)}`
-  return line(errors.split('\n').at(-1) ?? '') || 'uacme ended without a reason'
+  if (lost !== undefined) return `the CA does not answer: ${line(lost)}`
+  return line(errors.split('\n').at(-1) ?? '') || 'uacme exited without a reason'
 }
 
 /** Let's Encrypt prefers IPv6, and begins its reason with the address that it has tried. */

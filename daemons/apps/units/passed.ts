@@ -16,7 +16,7 @@ export function verdictOf(state: ContainerState | undefined): Verdict {
     return state.Error === '' ? 'waits' : { failure: 'Docker could not start the container' }
   if (Status !== 'running' && Status !== 'paused') {
     if (ExitCode === 0) return 'ended'
-    return { failure: `the container ended with status ${ExitCode}${OOMKilled ? ', out of memory' : ''}` }
+    return { failure: `the container exited with status ${ExitCode}${OOMKilled ? ', out of memory' : ''}` }
   }
   // A failure would make the unit stop the container, and a recovery that outlasts its check would never end.
   if (Health?.Status === 'unhealthy') return 'waits'
@@ -40,7 +40,7 @@ export function checkOutput({ Health }: ContainerState): string | undefined {
 export function closedLine({ readyPorts, arePortsOptional }: Service, open: readonly string[]): string {
   const found = open.length === 0 ? 'on no port' : `on ${open.slice(0, PORTS_SHOWN).join(', ')}`
   const wayOut = arePortsOptional
-    ? 'It passes without that after a minute'
+    ? 'It counts as healthy without that after a minute'
     : 'If it never will, correct ports: or --route, or give the service a healthcheck'
   return `${PORT_CLOSED} ${readyPorts.slice(0, PORTS_SHOWN).join(' or ')} accepts connections from outside the container, which listens ${found}. ${wayOut}`
 }

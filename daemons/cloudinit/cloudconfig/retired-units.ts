@@ -7,7 +7,7 @@ const GONE: Readonly<Record<string, string>> = {
   'early-docker.socket': 'there is no second Docker for flannel',
   'early-docker.target': 'there is no second Docker for flannel',
   'docker-tcp.socket': 'there is no unit of this name in the image: give its content',
-  'etcd-member.service': 'the unit is etcd2.service, and is no container',
+  'etcd-member.service': 'the unit is etcd2.service, and is not a container',
   'settimezone.service': 'there is no unit of this name in the image: give its content',
   'rkt-api.service': 'rkt is not in the image',
   'rkt-metadata.service': 'rkt is not in the image',

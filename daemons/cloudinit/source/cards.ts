@@ -70,13 +70,15 @@ export function unmatchedLines(
   const listed = cards.slice(0, CARDS_SHOWN_MAX).map(({ name, mac }) => `${name} (${mac})`)
   if (cards.length > CARDS_SHOWN_MAX) listed.push(`${cards.length - CARDS_SHOWN_MAX} more`)
   const there =
-    cards.length === 0 ? 'there is none' : `there is ${listed.join(', ')}. A card without a file uses DHCP`
+    cards.length === 0
+      ? 'there is none'
+      : `there is ${listed.join(', ')}. An interface without a file uses DHCP`
   return files
     .filter(({ name, content }) => name.endsWith('.network') && connects(content))
     .filter(({ content }) => cardsOf(content, all)?.length === 0)
     .map(({ name, content }) => {
       const { names, macs } = matchOf(content)
-      return `${shown(name)}: no network card matches ${shown([...names, ...macs].join(' '))}; ${there}`
+      return `${shown(name)}: no network interface matches ${shown([...names, ...macs].join(' '))}; ${there}`
     })
 }
 

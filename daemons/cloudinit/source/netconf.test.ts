@@ -146,7 +146,7 @@ mapping eth0
     "line 9: method 'ppp' of inet is not supported",
     "line 10: '10.0.0.1/24' is not an address of inet6",
     "line 12: 'eth3' is static, and has no address",
-    "line 13: 'eth4.5000' must have a number up to 4094 and the name of a card",
+    "line 13: 'eth4.5000' must have a number up to 4094 and the name of an interface",
     "line 18: '10.0.0.7 /24' is not an address of inet",
     "line 22: bond-mode 'tight' is not supported",
     "line 23: bond-miimon 'often' is not supported",

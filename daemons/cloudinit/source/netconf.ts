@@ -128,7 +128,7 @@ class Reading {
     const id = this.#value('vlan-id') ?? number ?? /^vlan(\d{1,4})$/.exec(name)?.[1]
     if (raw === undefined || this.#made.device !== undefined) return
     if (id === undefined || !/^\d{1,4}$/.test(id) || Number(id) > VLAN_MAX || !WORD.test(raw)) {
-      this.#problem(line, `'${name}' must have a number up to ${VLAN_MAX} and the name of a card`)
+      this.#problem(line, `'${name}' must have a number up to ${VLAN_MAX} and the name of an interface`)
       return
     }
     this.#made.device = { kind: 'vlan', name, lines: [`Id=${Number(id)}`] }

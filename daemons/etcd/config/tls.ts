@@ -85,7 +85,7 @@ function checkEnforced(port: Port, tls: TlsSettings): void {
   if (demandsCertificates(port, tls) || asksForNames) return
   if (tls.trustedCaFile !== '')
     throw new UserError(
-      '--peer-trusted-ca-file cannot be enforced with --peer-auto-tls, whose certificates no authority has signed',
+      '--peer-trusted-ca-file cannot be enforced with --peer-auto-tls, whose certificates no CA has signed',
       'give --peer-cert-file and --peer-key-file, or leave the file out',
     )
   const [restriction] = restrictionsOf(port, tls)

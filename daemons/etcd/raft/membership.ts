@@ -46,7 +46,7 @@ export function nextConfiguration(now: Configuration, change: MembershipChange):
       if (!isLearner) return `${member} is not a learner`
       return { voters: [...voters, member], learners }
     case 'remove':
-      if (!isVoter && !isLearner) return `${member} is no member`
+      if (!isVoter && !isLearner) return `${member} is not a member`
       if (voters.length === 0) return `${member} is the last voter`
       return { voters, learners }
     case 'demote':

@@ -261,7 +261,7 @@ t.test('changes make one step or say why not', t => {
   t.match(next('addVoter', '3'), /is a member already/)
   t.match(next('addLearner', '1'), /is a member already/)
   t.match(next('promote', '1'), /is not a learner/)
-  t.match(next('remove', '9'), /is no member/)
+  t.match(next('remove', '9'), /is not a member/)
   t.match(next('demote', '3'), /is not a voter/)
   const last = { voters: ['1'], learners: ['2'] }
   t.match(nextConfiguration(last, { kind: 'remove', member: '1', context: NO_DATA }), /is the last voter/)

@@ -45,7 +45,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   { ...boolFlag('insecure-discovery', 'with =false, ignore SRV records without TLS'), default: 'true' },
   duration('command-timeout', '5s', 'how long a request may take'),
   duration('dial-timeout', '2s', 'how long an endpoint may take to connect'),
-  duration('keepalive-time', '10s', 'time between pings, at least 10s; 0 is none'),
+  duration('keepalive-time', '10s', 'time between pings, at least 10s; 0 disables them'),
   duration('keepalive-timeout', '6s', 'how long a ping may take'),
   boolFlag('debug', 'show each call and its endpoint'),
 ]

@@ -70,7 +70,7 @@ t.test('an entry that goes while it is looked at is not taken from who comes fir
       boot: '1',
       api: '',
     }),
-    onMember: () => t.fail('it is no member'),
+    onMember: () => t.fail('it is not a member'),
     onReturn: () => {},
   })
   await presence.run(ending.signal)

@@ -58,7 +58,7 @@ export function failureLines({
     ...lines.map(line => `  ${line}`),
     ...(mayHaveChangedData
       ? [
-          `note: a job or a service with data had started, and data does not go back${undo ? ` unless you run: ${undo}` : ''}`,
+          `note: a job or a service with data had started, and data is not rolled back${undo ? ` unless you run: ${undo}` : ''}`,
         ]
       : []),
   ]
@@ -83,7 +83,7 @@ export function progressLines(app: AppBody): Map<string, string> {
     const isHome = own.length === 1 && own[0]!.machine?.id === app.home?.id && app.home !== undefined
     lines.set(
       name,
-      `${name}: passed on ${machinesOf(service)}${isHome ? `, the home of ${app.name}'s data` : ''}`,
+      `${name}: healthy on ${machinesOf(service)}${isHome ? `, the home of ${app.name}'s data` : ''}`,
     )
   }
   return lines
@@ -101,7 +101,7 @@ export function startLines({ phase, services, touched }: AppBody): string[] {
           // Every new unit waits a moment for its machine. Only a reason of fleet is news.
           const hasReason = state === 'waiting' && why !== '' && !why.startsWith('waits for ')
           if (machine === undefined) return hasReason ? `${name}: ${why}` : []
-          if (state === 'restarting') return `${name}: ended on ${machine.name}, and starts again`
+          if (state === 'restarting') return `${name}: exited on ${machine.name}, and restarts`
           return state === 'starting' ? `${name}: starting on ${machine.name}` : []
         }),
     )
@@ -147,7 +147,7 @@ export function appLines(app: AppBody, now: number): string[] {
       : columns([['SERVICE', 'READY', 'MACHINES', ...facts('RESTARTS', 'MEMORY'), 'WHY'], ...rows])),
     ...services.map(lastExitText).flatMap(text => (text === '' ? [] : `last exit: ${text}`)),
     ...entranceLines(app, now),
-    ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is away'}`]),
+    ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is unreachable'}`]),
     ...(revisions.length === 0 ? [] : [`revisions: ${revisions.join(', ')}`]),
     ...(app.history ?? []).map(({ revision }) => `  ${revision}: ${deployText(app, revision)}`),
     ...(failure === undefined

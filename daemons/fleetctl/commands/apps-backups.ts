@@ -17,7 +17,7 @@ export const BACKUP_COMMANDS: readonly Omit<Command, 'run'>[] = [
     usage: '[APP]',
     description: `With the extension backup, the data of each app is copied to another machine every 15 minutes. Each copy is a
 point. With APP this lists its points. The status is 1 if a backup is overdue.
-A setting is for APP, or else for all apps. An empty value brings the default back.
+A setting is for APP, or else for all apps. An empty value restores the default.
 
 fleetctl backups
 fleetctl backups --to s3:https://s3.example.com/shop --kit shop.kit   # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
@@ -53,7 +53,7 @@ fleetctl backup --test shop`,
   },
   {
     name: 'restore',
-    summary: "Take an app's data and revision back to a point",
+    summary: "Restore an app's data and revision from a backup",
     usage: 'APP [POINT]',
     description: `Shows a plan, asks, and goes on without this command. Without POINT it takes the newest.
 The app stays on its home if that is up, and else goes to its backup machine. The present data is not lost.

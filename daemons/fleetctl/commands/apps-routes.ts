@@ -17,7 +17,7 @@ export const ROUTE_FLAGS: readonly FlagSpec[] = [
     names: ['acme'],
     type: 'string',
     placeholder: 'URL',
-    usage: "an authority in place of Let's Encrypt; remembered until --acme=",
+    usage: "a CA in place of Let's Encrypt; remembered until --acme=",
   },
   list(
     ['trusted-proxy'],

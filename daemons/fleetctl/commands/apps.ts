@@ -33,7 +33,7 @@ const DESCRIBED: readonly Omit<Command, 'run'>[] = [
     name: 'deploy',
     summary: 'Run a Compose file on the cluster, or change the app that it made',
     usage: '[FILE...]',
-    description: `Shows a plan, asks, and rolls the services out by their health. If one fails, all go back.
+    description: `Shows a plan, asks, and rolls the services out by their health. If one fails, all roll back.
 The roll-out goes on without this command. Without FILE it takes the Compose file of this folder.
 
 fleetctl deploy compose.yaml
@@ -66,7 +66,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
       },
       flag('empty', 'with --home: start there without the old data'),
       flag('no-backup', 'make no point of the data first'),
-      flag('pull', "look the images' tags up anew"),
+      flag('pull', "resolve the images' tags again"),
       flag('dry-run', 'stop after the plan'),
       flag('print', 'print the units of revision 1, and ask no cluster'),
       flag('json', 'with --print: print JSON, with the requests to Docker and their secrets'),
@@ -84,9 +84,9 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
   },
   {
     name: 'rollback',
-    summary: 'Take an app back to an earlier revision',
+    summary: 'Roll an app back to an earlier revision',
     usage: 'APP [REVISION]',
-    description: `Rolls out the revision that ran before, or turns a roll-out back. Data does not go back.
+    description: `Rolls out the revision that ran before, or rolls back a roll-out in progress. Data is not rolled back.
 
 fleetctl rollback shop
 fleetctl rollback shop 3`,
@@ -122,7 +122,7 @@ fleetctl exec shop db pg_dumpall -U postgres > shop.sql`,
     summary: 'Run a command in a new container of a service',
     usage: 'APP SERVICE [COMMAND...]',
     description: `The container has the service's image, variables, files and data, but gets none of its requests. It is removed
-when the command ends. The service need not run, and may be a job.
+when the command exits. The service need not run, and may be a job.
 
 fleetctl run shop web rake db:migrate
 fleetctl run -u root -e DEBUG=1 shop web sh`,

@@ -47,6 +47,6 @@ export async function restartThere(
   const status = await runThere(context, client, machineId, ['sudo', 'systemctl', 'restart', name])
   if (status === 0) return
   throw new Failure(
-    `Unit ${name} was not restarted on machine ${shortId(machineId)}...: its fleetd cannot restart it alone, and SSH ended with status ${status}`,
+    `Unit ${name} was not restarted on machine ${shortId(machineId)}...: its fleetd cannot restart it alone, and SSH exited with status ${status}`,
   )
 }

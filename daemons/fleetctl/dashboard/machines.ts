@@ -31,7 +31,7 @@ export function machinesOf(seen: Seen): { row: MachineRow; troubles: Trouble[] }
       ...(memory && { memory }),
       ...(disk && { disk }),
       notes: [
-        !isUp ? 'away' : away ? 'does not answer' : updateNote(facts),
+        !isUp ? 'unreachable' : away ? 'does not answer' : updateNote(facts),
         isUp && metadata?.[DRAINED_KEY] !== undefined ? 'drained' : '',
         hasLock && !facts.restart?.includes('reboot lock') ? 'holds the reboot lock' : '',
       ].filter(Boolean),

@@ -6,9 +6,11 @@ const NAME_FIRST = /^(fleet|etcd|appd|meshd|restic)\b|^\S+( on \S+)?:/
 
 /** `noticeLine` words a trouble for a message or a terminal. Only an absence needs its time to be understood. */
 export function noticeLine({ key, what, why, since, command }: Notice, now: number): string {
-  const time = key.startsWith('away ') ? ` since ${clockText(since, now)} UTC` : ''
+  const head = key.startsWith('away ')
+    ? `${what.replace(' is ', ' has been ')} since ${clockText(since, now)} UTC`
+    : what
   const sentence = NAME_FIRST.test(why)
     ? why
     : why.replace(/^[a-z]+(?= )/, word => word[0]!.toUpperCase() + word.slice(1))
-  return `${what}${time}${sentence && `. ${sentence}`}${command === undefined ? '' : `: ${command}`}`
+  return `${head}${sentence && `. ${sentence}`}${command === undefined ? '' : `: ${command}`}`
 }

@@ -63,5 +63,5 @@ export function exitText({ status, cause }: Exit): string {
   if (cause === 'unhealthy') return 'was restarted, because it was unhealthy'
   return cause === 'memory'
     ? `ran out of memory, and was killed (status ${status})`
-    : `ended with status ${status}`
+    : `exited with status ${status}`
 }

@@ -76,7 +76,7 @@ export function fixesLines(
   const lines = [
     hasRun
       ? `The last run of the builder on ${builder} ended at ${time(ranAt)}`
-      : `The builder on ${builder} was set up at ${time(ranAt)}, and has ended no run yet`,
+      : `The builder on ${builder} was set up at ${time(ranAt)}, and has not finished a run yet`,
   ]
   if (failure) lines.push(`Its runs have failed since ${time(failure.since)}: ${failure.why}`)
   if (running) lines.push(`A run has been at the step "${running.step}" since ${time(running.since)}`)
@@ -117,7 +117,7 @@ function stopOf(report: Report, now: number): FixesTrouble | undefined {
       : failure
         ? `the last one failed: ${failure.why}`
         : 'no fixes arrive without it'
-    const what = `${subject} has ended no run since ${timeText(ranAt, now)}`
+    const what = `${subject} has not finished a run since ${timeText(ranAt, now)}`
     return { level: 'bad', what, why, since: ranAt }
   }
   if (failure === undefined) return undefined

@@ -63,7 +63,7 @@ t.test('a flock that fails has locked nothing', async t => {
   ]) {
     await writeFile(join(folder, 'flock'), `#!/bin/sh\n${script}\n`)
     await chmod(join(folder, 'flock'), 0o755)
-    await t.rejects(lockFile(file, 0, 'it'), { message: `cannot lock it: flock ended with ${end}` })
+    await t.rejects(lockFile(file, 0, 'it'), { message: `cannot lock it: flock exited with ${end}` })
   }
 })
 
@@ -76,7 +76,7 @@ t.test('each way in which a tool ends is told apart', async t => {
     stderr: 'no',
   })
   await t.rejects(sh('echo a >&2; echo b >&2; exit 1'), { message: 'sh: b' })
-  await t.rejects(sh('exit 4'), { message: 'sh: ended with status 4' })
+  await t.rejects(sh('exit 4'), { message: 'sh: exited with status 4' })
   await t.rejects(sh('kill -9 $$'), { message: 'sh was killed by SIGKILL' })
   await t.rejects(sh('exec sleep 60', { timeoutMs: 50 }), { message: 'sh did not end within 0.05 s' })
   await t.rejects(sh('echo long', { outputMax: 2 }), { message: 'sh printed more than 2 bytes' })

@@ -30,7 +30,7 @@ export function lockFile(file: FileHandle, seconds: number, name = 'a file'): Pr
     )
     child.once('exit', (status, signal) => {
       if (status === 0 || status === BUSY) resolve(status === 0)
-      else reject(new UserError(`cannot lock ${name}: flock ended with ${signal ?? `status ${status}`}`))
+      else reject(new UserError(`cannot lock ${name}: flock exited with ${signal ?? `status ${status}`}`))
     })
   })
 }

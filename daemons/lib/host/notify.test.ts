@@ -7,7 +7,7 @@ import t, { type Test } from 'tap'
 import { tellSystemd } from './notify.ts'
 
 const patience = { triesMax: 3, tryMsMax: 60_000, pauseMs: 1 }
-const FAILURE = 'cannot tell systemd READY=1: systemd-notify ended with 1'
+const FAILURE = 'cannot tell systemd READY=1: systemd-notify exited with 1'
 
 /** The script succeeds from its `heardAt`th run on. */
 function manager(t: Test, heardAt: number) {

@@ -68,7 +68,7 @@ function send(
     child.once('close', () => clearTimeout(timer))
     child.on('error', reject)
     child.once('exit', (status, by) =>
-      resolve(status === 0 ? undefined : `${PROGRAM} ended with ${status ?? by}`),
+      resolve(status === 0 ? undefined : `${PROGRAM} exited with ${status ?? by}`),
     )
   })
 }

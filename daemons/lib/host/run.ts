@@ -52,5 +52,5 @@ export async function runTool(
 ): Promise<Buffer> {
   const { status, stdout, stderr } = await tryTool(program, args, options)
   if (status === 0) return stdout
-  throw new UserError(`${program}: ${stderr.split('\n').at(-1) || `ended with status ${status}`}`)
+  throw new UserError(`${program}: ${stderr.split('\n').at(-1) || `exited with status ${status}`}`)
 }

@@ -96,7 +96,7 @@ function describeForeign(bytes: Uint8Array): NoText {
     if (REPLACEMENT_BYTES.every((byte, index) => source[offset + index] === byte)) continue
     return { problem: foreign(source[offset]!), ...placeOf(text, at) }
   }
-  throw new Error('bytes that are no UTF-8 have a first one')
+  throw new Error('bytes that are not UTF-8 have a first one')
 }
 
 function foreign(byte: number): string {

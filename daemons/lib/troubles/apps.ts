@@ -19,7 +19,7 @@ const MOVES: Partial<Record<Phase, (app: AppBody) => string>> = {
   preparing: ({ target }) => `preparing revision ${target}`,
   rolling: ({ target }) => `rolling out revision ${target}`,
   watching: ({ target }) => `watching revision ${target}`,
-  returning: ({ target }) => `going back to revision ${target}`,
+  returning: ({ target }) => `rolling back to revision ${target}`,
   removing: () => 'being removed',
 }
 
@@ -61,7 +61,7 @@ export function serviceState(app: AppBody, service: ServiceBody): { level: Level
     const key = kind === 'global' ? `${unit} ${machine?.id}` : unit
     const [level, word]: [Level, string] =
       hasEnded && kind !== 'job'
-        ? [isDone ? 'idle' : 'bad', 'ended']
+        ? [isDone ? 'idle' : 'bad', 'exited']
         : state === 'passed' && unhealthy !== undefined
           ? ['bad', 'unhealthy']
           : STATES[state]
@@ -104,11 +104,11 @@ function hintsOf(app: AppBody, service: ServiceBody): AlertHints {
 function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
   if (failure === undefined || phase === 'removed' || phase === 'removing') return []
   const { revision, service, machine, reason, lines, mayHaveChangedData } = failure
-  const end = phase === 'running' ? `, back at revision ${good}` : ''
+  const end = phase === 'running' ? `, rolled back to revision ${good}` : ''
   const blamed = [service, machine && `on ${machine}`].filter(Boolean).join(' ')
   const why = `${blamed && `${blamed}: `}${reason}`
   const data = mayHaveChangedData
-    ? '. A job or a service with data had started, and data does not go back'
+    ? '. A job or a service with data had started, and data is not rolled back'
     : ''
   return [
     {

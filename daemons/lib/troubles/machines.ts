@@ -65,7 +65,7 @@ function absence(seen: Seen, { id, since }: KnownMachine): Trouble {
   return {
     key: `away ${id}`,
     level: hasLock && homeOf.length === 0 ? 'warn' : 'bad',
-    what: `${name} is away`,
+    what: `${name} is unreachable`,
     why: roles === '' ? cause : `${cause}. ${shown}`,
     ...(since !== undefined && { since }),
     alert: {
@@ -93,7 +93,7 @@ function factTroubles(id: string, name: string, facts: MachineFacts): Trouble[] 
     add('memory', 'warn', 'is short of memory', `${percentOf(memory)} % is in use`)
   if (fellBack && fellBack.version !== version) {
     const retry = fellBack.willRetry ? ', and tries it again' : ''
-    add('fallback', 'warn', `fell back from version ${fellBack.version}${retry}`, fellBack.reason)
+    add('fallback', 'warn', `rolled back from version ${fellBack.version}${retry}`, fellBack.reason)
   }
   return troubles
 }

@@ -31,7 +31,7 @@ export function troublesOf(seen: Seen, now: number): Trouble[] {
     ),
   )
   const troubles: Trouble[] = [
-    ...(appdAway ? [{ key: 'appd', level: 'warn', what: 'appd is away', ...appdAway } as const] : []),
+    ...(appdAway ? [{ key: 'appd', level: 'warn', what: 'appd is unreachable', ...appdAway } as const] : []),
     ...knownMachines(seen).flatMap(machine => machineTroubles(seen, machine)),
     ...etcdTroubles(seen),
     ...unreadable.map(

@@ -46,7 +46,7 @@ function unitRow(
   const on = (id: string) => ({ machine: { id, name: nameOf(seen, id) } })
   if (reports.length === 0) {
     const isAway = machineID !== undefined && !up.has(machineID)
-    const why = isAway ? `its machine ${nameOf(seen, machineID)} is away` : reason
+    const why = isAway ? `its machine ${nameOf(seen, machineID)} is unreachable` : reason
     const [level, state]: [Level, string] =
       desiredState !== 'launched' ? ['idle', 'not started'] : [why === '' ? 'moving' : 'bad', 'waiting']
     const dot = { unit: name, key: name, level, state, ...(machineID && !isAway && on(machineID)) }
@@ -71,5 +71,5 @@ function stateOf(report: UnitStateBody, isWanted: boolean): [Level, string] {
   if (active === 'failed' || reason) return ['bad', 'failed']
   if (sub.includes('auto-restart')) return ['warn', 'restarting']
   if (active === 'activating' || (isWanted && agentState === 'loaded')) return ['moving', 'starting']
-  return ['idle', isWanted ? 'ended' : 'stopped']
+  return ['idle', isWanted ? 'finished' : 'stopped']
 }

@@ -34,7 +34,7 @@ t.test('a drain has its bounds', async t => {
   t.equal(await endOf(async () => ''), '0 min: the machine is drained')
   t.equal(await endOf(async () => 'shop.web'), '15 min: the restart waits no longer for shop.web')
   t.equal(
-    await endOf(() => Promise.reject(new UserError('appd is away'))),
-    '2 min: restarting without a drain: appd is away',
+    await endOf(() => Promise.reject(new UserError('appd is unreachable'))),
+    '2 min: restarting without a drain: appd is unreachable',
   )
 })

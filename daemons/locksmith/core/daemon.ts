@@ -319,7 +319,7 @@ export class Daemon {
       ...(willRetry && { willRetry }),
     })
     const fate = willRetry ? 'is tried here again before any other machine' : 'is not tried elsewhere'
-    this.#say(`version ${version} fell back here and ${fate}: ${reason}`)
+    this.#say(`version ${version} was rolled back here and ${fate}: ${reason}`)
   }
 
   async #reboot({ version }: Need): Promise<void> {

@@ -128,7 +128,10 @@ t.test('who waits holds nothing', t => {
     const lock = facts.lock && { ...MINE, failure }
     t.match(next({ ...facts, holding: HELD, lock }), { do: 'free' }, JSON.stringify(facts))
   }
-  t.match(next({ lock: { ...FREE, failure } }).why, /1\.5\.0 fell back on m: no kernel; .* retry 1\.5\.0/)
+  t.match(
+    next({ lock: { ...FREE, failure } }).why,
+    /1\.5\.0 was rolled back on m: no kernel; .* retry 1\.5\.0/,
+  )
   const elsewhere = { ...HELD, store: { ...store, group: 'web' } }
   t.match(next({ holding: elsewhere, lock: MINE }), { do: 'free' })
   t.match(next({ window: CLOSED }).ms, 300_000, 'the clock may be set meanwhile')

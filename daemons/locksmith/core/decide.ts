@@ -144,7 +144,10 @@ export function decide(facts: Facts): Step {
     const cure = willRetry
       ? 'that machine tries it again first'
       : `"locksmithctl retry ${version}" lets it be tried again`
-    return rest(RETRY_MS_MAX, `version ${version} fell back on ${machine}: ${reason.split('\n')[0]}; ${cure}`)
+    return rest(
+      RETRY_MS_MAX,
+      `version ${version} was rolled back on ${machine}: ${reason.split('\n')[0]}; ${cure}`,
+    )
   }
   const isTaken = lock.isHolder && holding?.need?.version === need.version && holding.need.slot === need.slot
   if (isTaken) return withPeople(facts, need)
@@ -167,7 +170,8 @@ function afterRestart({ health, isNoted }: Facts, holding: Holding): Step {
   const keep = (why: string): Step => tryAgain(`the reboot lock is kept: ${why}`, HEALTH_MS_MAX)
   if (health.trouble !== undefined) return keep(health.trouble)
   const verdict = judge(health, holding)
-  if (verdict === 'open') return keep('the update agent has not said yet whether the new version fell back')
+  if (verdict === 'open')
+    return keep('the update agent has not said yet whether the new version was rolled back')
   if (verdict !== 'good' && !isNoted) return { do: 'note', holding, ...verdict }
   if (health.missed === undefined) return { do: 'free', holding, why: 'the machine is healthy again' }
   if (health.uptimeMs < SERVING_MS_MAX) return keep(`waiting for ${health.missed}`)

@@ -49,9 +49,9 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'retry',
-    summary: 'Allow restarts into a version that fell back.',
+    summary: 'Allow restarts into a version that was rolled back.',
     operands: '<version>',
-    description: ['A version that a machine fell back from is not tried on others; see status.'],
+    description: ['A version that a machine rolled back from is not tried on others; see status.'],
     run: retry,
   },
   {
@@ -73,9 +73,9 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'status',
-    summary: 'Show the reboot lock, who has it, and versions that fell back.',
+    summary: 'Show the reboot lock, who has it, and versions that were rolled back.',
     operands: '',
-    description: ['How many may restart now, how many at once, and since when others are away.'],
+    description: ['How many may restart now, how many at once, and since when others have held the lock.'],
     run: call => using(call, 'getting value', async lock => call.io.out(await describeStatus(lock))),
   },
   {
@@ -135,7 +135,7 @@ async function changeMax(call: Call): Promise<number> {
 async function retry(call: Call): Promise<number> {
   const [version, ...more] = call.operands
   if (version === undefined || more.length > 0)
-    throw new UserError('retry needs one version', '"locksmithctl status" lists those that fell back')
+    throw new UserError('retry needs one version', '"locksmithctl status" lists those that were rolled back')
   return await using(call, 'forgetting a failure', async lock => {
     if (!(await lock.retry(version)))
       throw new UserError(
@@ -159,7 +159,7 @@ async function reboot(call: Call): Promise<number> {
     const failure = need === undefined ? undefined : await lock.failure(need.version)
     if (failure !== undefined && !(failure.willRetry && failure.machine === id))
       throw new UserError(
-        `version ${failure.version}, which waits for the restart, fell back on ${failure.machine}: ${failure.reason}`,
+        `version ${failure.version}, which waits for the restart, was rolled back on ${failure.machine}: ${failure.reason}`,
         `"locksmithctl retry ${failure.version}" lets it be tried again`,
       )
     const drains = call.flags?.on('no-drain') !== true

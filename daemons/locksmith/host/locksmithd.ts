@@ -25,7 +25,7 @@ const HELP = `locksmithd: restarts this machine for an update when the others of
 
 usage: locksmithd [flags]
 
-It is started when an update waits for the restart, and ends when there is nothing to wait for. REBOOT_STRATEGY in
+It is started when an update waits for the restart, and exits when there is nothing to wait for. REBOOT_STRATEGY in
 /etc/coreos/update.conf says how; each flag can be set by a variable, -etcd-cafile by LOCKSMITHD_ETCD_CAFILE. To manage
 the lock, use locksmithctl.
 

@@ -30,7 +30,7 @@ const KNOCK_PAUSE_MAX_MS = 60_000
 /** One knock each for the other secret, the own serial and the door's serial. */
 const RETRIES_MAX = 3
 const NO_ANSWER = 'no answer at'
-export const NO_TUNNEL = 'the door answers, the tunnel does not; open 2382/udp'
+export const NO_TUNNEL = '2382/tcp answers, 2382/udp does not; open 2382/udp'
 
 /** `setSeeds` replaces the seeds besides `join`. */
 export function setSeeds(state: State, hosts: readonly string[], outside: readonly string[] = []): void {
@@ -141,7 +141,7 @@ function onWelcome(state: State, call: KnockCall, welcome: Welcome, address: str
   const known = state.roster.members.find(rival => blocks(rival, welcome.member))
   const peer = state.peers.get(welcome.member.key)
   if (known !== undefined) retry(state, call, known)
-  else if (peer === undefined) note(call.knocking, 'failed', 'it is no member')
+  else if (peer === undefined) note(call.knocking, 'failed', 'it is not a member')
   else onMet(state, call, peer, address)
 }
 

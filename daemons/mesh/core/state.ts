@@ -207,7 +207,7 @@ function followRoster(state: State): void {
     }
     state.peers.delete(key)
     if (peer.held !== undefined) emit(state, { kind: 'answer-poll', id: peer.held.id, status: 403, body: '' })
-    log(state, `${describe(peer.member)} ${member === undefined ? 'is no member any more' : 'has moved'}`)
+    log(state, `${describe(peer.member)} ${member === undefined ? 'is no longer a member' : 'has moved'}`)
   }
   for (const key of state.endpoints.keys()) if (!machines.has(key)) state.endpoints.delete(key)
   for (const [key, member] of machines)

@@ -40,7 +40,7 @@ export const COMMANDS: readonly Command[] = [
     fits: none,
     flags: [JSON_FLAG],
     summary: 'list machines and guests, and say why one is down',
-    description: `A line without a name is a seed: a host that the settings name, and that is no member yet.
+    description: `A line without a name is a seed: a host that the settings name, and that is not a member yet.
 The exit status is 1 if a machine or a seed is down.`,
     async run({ flags, io }) {
       const answer = await io.ask({ kind: 'status' })
@@ -131,7 +131,7 @@ and whoever can send from the address is root on all machines. A guest is safer.
     operands: 'CIDR',
     fits: one,
     flags: [],
-    summary: 'take back an allow',
+    summary: 'revoke an allow',
     description: 'What coreos.mesh.allow names stays allowed until the user-data changes.',
     run: async ({ operands, io }) =>
       print(io.out, [heardLine((await io.ask({ kind: 'disallow', network: operands[0]! })).heard)]),
@@ -171,7 +171,7 @@ joined, run the command again: it prints the new file without that key.`,
     fits: none,
     flags: [toggle('force', 'close although that shuts somebody out')],
     summary: 'close a cluster whose machines have "guard: later"',
-    description: `It refuses while a machine of etcd or fleet is no member that is up, or while a stranger has used a guarded
+    description: `It refuses while a machine of etcd or fleet is not a member that is up, or while a stranger has used a guarded
 port in the last 10 minutes. A closed cluster cannot be opened again.`,
     async run({ flags, io }) {
       const { heard } = await io.ask({ kind: 'close', force: flags.on('force') })
@@ -200,7 +200,7 @@ port in the last 10 minutes. A closed cluster cannot be opened again.`,
     flags: [],
     summary: 'take a container of this machine out of all answers',
     description: `It returns when all machines that are up have heard it, or after 10 s. The container need not run yet. It
-stays drained until it ends, or until meshctl undrain.`,
+stays drained until it exits, or until meshctl undrain.`,
     run: async ({ operands, io }) =>
       print(io.out, [heardLine((await io.ask({ kind: 'drain', container: operands[0]! })).heard)]),
   },

@@ -68,7 +68,7 @@ t.test('another secret stays out, with one log line however often it knocks', as
   const house = await openDoor(t)
   for (let count = 0; count < 3; count++)
     t.strictSame(await knockAt(house, { secret: OTHER }), { kind: 'another-secret' })
-  t.strictSame([house.knocks, house.lines], [[], ['door: refused 127.0.0.1: another secret']])
+  t.strictSame([house.knocks, house.lines], [[], ['2382/tcp: refused 127.0.0.1: another secret']])
 })
 
 t.test('nobody gets in without the key, under another identity, or by an older TLS', async t => {

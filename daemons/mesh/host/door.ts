@@ -108,7 +108,7 @@ export class Door {
       return
     }
     const more = this.#unlogged === 0 ? '' : ` (and ${this.#unlogged} more since the last such line)`
-    this.#options.log(`door: refused ${from ?? 'a connection'}: ${why}${more}`)
+    this.#options.log(`2382/tcp: refused ${from ?? 'a connection'}: ${why}${more}`)
     this.#loggedAtMs = nowMs
     this.#unlogged = 0
   }

@@ -87,7 +87,7 @@ function namesOf({ name, nameLabel }: Container, complain: (problem: string) => 
   const invalid = names.find(name => !isContainerName(name))
   if (invalid !== undefined)
     complain(
-      `ignored the invalid name ${quote(invalid)}; set orlop.name to 1 to 3 DNS labels that are no address and do not end in unit or machine`,
+      `ignored the invalid name ${quote(invalid)}; set orlop.name to 1 to 3 DNS labels that are not an address and do not end in unit or machine`,
     )
   return names.filter(isContainerName)
 }

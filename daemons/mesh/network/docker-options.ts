@@ -56,7 +56,7 @@ export function dockerEnvironment(
       text: `--bip=${isFlannel ? bridgeAddress(block) : bridgeAddress(block, BRIDGE_LENGTH)}`,
       flags: ['--bip', '--bridge', '-b', '--fixed-cidr'],
       keys: ['bip', 'bridge', 'fixed-cidr'],
-      loss: `other machines reach the default bridge only if it lies in ${block}`,
+      loss: `other machines reach the default bridge only if it is within ${block}`,
     },
     { text: `--mtu=${mtu}`, flags: ['--mtu'], keys: ['mtu'], loss: `the tunnels carry ${mtu} bytes` },
     {

@@ -93,8 +93,8 @@ t.test('only leases that the kernel can have together become peers', async t => 
   t.strictSame(problems, [
     'ignored the lease of 10.1.6.0/24: it overlaps 10.1.6.9',
     'ignored the lease of 10.1.14.0/23: it overlaps 10.1.15.0/24',
-    'ignored the lease of 10.2.0.0/24: it lies outside 10.1.0.0/16',
-    'ignored the lease of 10.1.4.0/24: it is no lease of WireGuard; the original flanneld cannot take part',
+    'ignored the lease of 10.2.0.0/24: it is outside 10.1.0.0/16',
+    'ignored the lease of 10.1.4.0/24: it is not a WireGuard lease; the original flanneld cannot take part',
     'ignored the lease of 10.1.2.0/24: its machine has a newer one',
   ])
 })

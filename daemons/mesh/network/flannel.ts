@@ -12,7 +12,7 @@ import { bridgeAddress } from './docker-options.ts'
 import type { Holding } from './holding.ts'
 import type { Lease, Owner } from './lease.ts'
 
-const OTHER_BACKEND = 'it is no lease of WireGuard; the original flanneld cannot take part'
+const OTHER_BACKEND = 'it is not a WireGuard lease; the original flanneld cannot take part'
 
 export interface FlannelSettings {
   readonly prefix: string
@@ -122,7 +122,7 @@ export function flannelPeers(
   const spanned = (network: string) => ({ network, span: spanOf(network) })
   const taken = [ownBlock, self.address, ...leases.flatMap(({ address }) => address ?? [])].map(spanned)
   const problemOf = ({ key, block }: FlannelPeer): string | undefined => {
-    if (!contains(network, block)) return `it lies outside ${network}`
+    if (!contains(network, block)) return `it is outside ${network}`
     if (keys.has(key)) return 'its machine has a newer one'
     const span = spanOf(block)
     const other = taken.find(other => overlap(other.span, span))

@@ -48,7 +48,7 @@ export function runBounded(command: readonly string[], bytesMax: number, timeout
     finish(code === 'ENOENT' ? 'skipped: not installed' : `cannot be started (${code})`, false)
   })
   child.on('close', (status, signal) => {
-    if (signal !== null) finish(`ended by ${signal}`, true)
+    if (signal !== null) finish(`killed by ${signal}`, true)
     else finish(status === 0 ? undefined : `failed with status ${status}`, false)
   })
   return promise

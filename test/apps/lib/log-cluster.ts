@@ -132,7 +132,7 @@ export class LogCluster {
   }
 
   #peer(number: number) {
-    if (!this.listed.has(number)) throw new SiteAway(`the machine id${number} is away`)
+    if (!this.listed.has(number)) throw new SiteAway(`the machine id${number} is unreachable`)
     return { name: `core-0${number}`, socketPath: this.socketOf(number) }
   }
 

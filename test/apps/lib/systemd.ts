@@ -69,7 +69,7 @@ export class AppSystemd extends FakeSystemd {
         while (state.Status === 'running' && !signal.aborted)
           await once(this.#docker, 'die', { signal }).catch(() => {})
         if (signal.aborted) return
-        failure = new Error(`the container ended with status ${state.ExitCode}`)
+        failure = new Error(`the container exited with status ${state.ExitCode}`)
       }
       print(failure.message)
       print(this.#docker.containers.delete(container) ? container : `Error: No such container: ${container}`)

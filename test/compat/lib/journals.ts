@@ -51,7 +51,7 @@ export class JournalPrograms {
         const closed = once(child, 'close')
         child.stdin.end()
         const [status] = await closed
-        if (status !== 0) throw new Error(`systemd-journal-remote ended with status ${status}`)
+        if (status !== 0) throw new Error(`systemd-journal-remote exited with status ${status}`)
       },
     }
   }

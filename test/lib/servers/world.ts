@@ -265,7 +265,7 @@ export class World {
         return this.#change(text)
       case "asking for the mesh's secret":
         return server.secret
-      case 'taking the builder away':
+      case 'removing the builder':
         server.keys = undefined
         return void server.files.delete(ORDER)
       case "storing the builder's report":

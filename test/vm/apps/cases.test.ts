@@ -89,7 +89,7 @@ async function recovery(t, lab) {
   t.match(await deploy(lab, 'recovery', '--home', 'core-03'), DONE)
   await lab.script('core-03', 'docker kill recovery.db.r1.1')
   await lab.until('recovery', 'its check', ({ services: [db] }) => db.why.includes('not healthy yet'))
-  t.match(await lab.shown('apps', 'recovery'), /db +0\/1 .*ended with status 137/s)
+  t.match(await lab.shown('apps', 'recovery'), /db +0\/1 .*exited with status 137/s)
   await lab.untilReady('recovery')
   t.match(
     await lab.shown('logs', '--lines', '99', 'recovery'),

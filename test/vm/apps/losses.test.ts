@@ -47,7 +47,7 @@ async function files(t, lab) {
   t.comment(plan.err)
   t.match(plan.err, /cannot write to \.\/data.*--data.*--empty-data/s)
   const data = join(lab.folder, 'site/data')
-  t.match(await deploy(t, lab, 'site', '--home', HOME, '--data', data), /^0 .*passed on core-02, the home/s)
+  t.match(await deploy(t, lab, 'site', '--home', HOME, '--data', data), /^0 .*healthy on core-02, the home/s)
   t.equal(await lab.said('exec', 'site', 'db', 'head', '-n1', '/data/rows'), 'a row\n')
 
   await rm(data, { recursive: true })
@@ -55,7 +55,7 @@ async function files(t, lab) {
   const paths = ['/etc/letsencrypt/list', '/var/lib/apps/site/project/data/rows']
   const sums = () => Promise.all(paths.map(path => sumOf(t, lab, path)))
   const before = await sums()
-  t.match(await deploy(t, lab, 'site'), /^0 .*passed on core-02/s)
+  t.match(await deploy(t, lab, 'site'), /^0 .*healthy on core-02/s)
   t.equal(await lab.said('exec', 'site', 'db', 'cat', '/keys/list'), 'one\n')
   t.strictSame(await sums(), before)
 }

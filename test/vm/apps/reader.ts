@@ -42,7 +42,7 @@ async function deploy(t: Test, lab: Lab): Promise<void> {
   await lab.write({ 'reader.yaml': OWN, 'broken.yaml': BROKEN })
   const said = await lab.said(...DEPLOY, '--home', 'core-03')
   t.comment(said)
-  t.match(said, /db: passed on core-03, the home .*miniflux: passed on .*reader runs revision 1\n$/s)
+  t.match(said, /db: healthy on core-03, the home .*miniflux: healthy on .*reader runs revision 1\n$/s)
   const [health] = await lab.lines('curl -sS http://miniflux.reader.cluster.internal:8080/healthcheck', [
     'core-01',
   ])
@@ -65,7 +65,7 @@ async function goBack(t: Test, lab: Lab): Promise<void> {
   t.match(app, { good: 1, target: 1, failure: { revision: 2, service: 'miniflux' } })
   const said = await lab.said('apps', 'reader')
   t.comment(said)
-  t.match(said, /miniflux: failed on core-0\d: it ended 3 times\. Its last lines:\n.*authentication failed/s)
+  t.match(said, /miniflux: failed on core-0\d: it exited 3 times\. Its last lines:\n.*authentication failed/s)
   t.strictSame(await lab.lines(CONTAINERS), before, 'revision 1 ran all the while')
 }
 
@@ -112,7 +112,7 @@ async function move(t: Test, lab: Lab): Promise<void> {
   t.match(await lab.said('undeploy', '--yes', 'reader'), `reader is removed; its data stays on ${home}`)
   const said = await lab.said(...DEPLOY, '--home', 'core-02', '--restore', 'reader.tar')
   t.comment(said)
-  t.match(said, /db: passed on core-02, the home/)
+  t.match(said, /db: healthy on core-02, the home/)
   t.equal(await sql(lab, 'select note from notes'), 'kept\n', 'the rows are on another machine')
   t.equal(
     (await lab.said('undeploy', '--yes', '--delete-data', 'reader')).split('\n').at(-2),

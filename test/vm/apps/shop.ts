@@ -54,7 +54,7 @@ async function values(t: Test, lab: Lab): Promise<void> {
   await lab.write({ ...FILES, 'shop/compose.yaml': composeOf('one') })
   const said = await lab.said(...DEPLOY)
   t.comment(said)
-  t.match(said, /prepare: done.*web: passed on core-0\d,core-0\d.*front: passed.*shop runs revision 1/s)
+  t.match(said, /prepare: done.*web: healthy on core-0\d,core-0\d.*front: healthy.*shop runs revision 1/s)
   const script =
     'printf "%s|" "$VALUE"; for file in /tmp/argument /tmp/checked "$0" /run/secrets/token; do cat "$file"; printf "|"; done'
   const seen = await lab.said('exec', 'shop', 'web', 'sh', '-c', script, `/${NAME}`)

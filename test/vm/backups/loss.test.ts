@@ -46,7 +46,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
     async 'a move under load loses no row'(t) {
       await writer.start()
       const before = writer.acknowledged
-      t.match(await lab.shown('move', '--yes', 'shop', 'core-03'), /^0 .*db: passed on core-03, the home/s)
+      t.match(await lab.shown('move', '--yes', 'shop', 'core-03'), /^0 .*db: healthy on core-03, the home/s)
       await writer.more(10)
       await writer.stop()
       t.comment(
@@ -82,13 +82,13 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       t.comment(`after ${Math.round((performance.now() - diedAt) / 1000)} s:\n${message}`)
       t.match(
         message,
-        /^core-03 is away since .* It has the data of shop\nshop: db is down\. Its last backup is of .*: fleetctl restore shop$/,
+        /^core-03 has been unreachable since .* It has the data of shop\nshop: db is down\. Its last backup is of .*: fleetctl restore shop$/,
       )
       const said = await lab.shown(...message.split(': fleetctl ')[1].split(' '), '--yes')
       t.match(
         said,
         new RegExp(
-          `^0 shop goes back to .* \\(point ${number}, revision 1\\), on core-02.*shop runs revision 1\n`,
+          `^0 shop will be restored to .* \\(point ${number}, revision 1\\), on core-02.*shop runs revision 1\n`,
           's',
         ),
       )

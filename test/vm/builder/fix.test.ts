@@ -40,7 +40,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       const reads = new Traffic(front, { url: URL, eachMs: 5_000 })
       schedule.allowNight()
       // The alert of the broken release takes ten minutes, in which a fast host would have replaced it.
-      await schedule.holdChecksUntil(told(/fell back from version/))
+      await schedule.holdChecksUntil(told(/rolled back from version/))
       const message = await told(/All 3 machines run/)
       const asked = await reads.end()
       release = /All 3 machines run ([\d.]+\d)/.exec(message)[1]

@@ -19,7 +19,7 @@ await t.test('on three servers', { timeout: 0 }, async t => {
     async 'a destroyed builder is noticed, and replaced by a machine with new keys'(t) {
       const key = await on(0, 'sudo jq -r .spki /var/lib/orlop-builder/keys/private/release-1.key')
       await servers[0].powerOff()
-      t.match(await told(/core-01 is away/), /builder.*orlop cluster remove core-01/s)
+      t.match(await told(/core-01 has been unreachable/), /builder.*orlop cluster remove core-01/s)
       debian.held.clear()
       await debian.publish()
       t.match(

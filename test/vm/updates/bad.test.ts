@@ -56,7 +56,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       )
       await site.until('the decision of the second', async () =>
         (await lab.script(SECOND, 'journalctl --unit=locksmithd')).includes(
-          `version ${version} fell back on`,
+          `version ${version} was rolled back on`,
         ),
       )
       t.match(

@@ -160,7 +160,7 @@ class Client {
       const isOver = isAtRest && !status.isBusy
       // The bus has started a new agent, which shows the status that the last one left.
       if (!isAtRest && !status.isBusy)
-        throw new UserError('update_engine ended during the update', 'run this again to resume it')
+        throw new UserError('update_engine exited during the update', 'run this again to resume it')
       if (isOver || performance.now() - shown >= SHOW_MS) {
         shown = performance.now()
         process.stdout.write(describeStatus(status))

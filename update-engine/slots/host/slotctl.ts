@@ -34,7 +34,7 @@ a boot whose health checks pass gets them back. So a slot that fails three times
 
 examples:
   slotctl status
-  sudo slotctl set-active b && sudo reboot       go back to the system in slot b
+  sudo slotctl set-active b && sudo reboot       roll back to the system in slot b
 `
 
 interface Options {

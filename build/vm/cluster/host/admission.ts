@@ -73,9 +73,7 @@ async function admitFirst(arrival: Arrival, launch: Launch): Promise<void> {
   const told = await presentSecret(arrival)
   if (told === undefined && existing.length > 0) {
     if (isSample) {
-      note(
-        `${OPEN}; it was made without a secret: destroy it and start anew, or close it as docs/mesh.md says`,
-      )
+      note(`${OPEN}; it was made without a secret: destroy and recreate it, or close it as docs/mesh.md says`)
       return await launch(starting, withoutMesh)
     }
     const others = existing.filter(name => !starting.includes(name))

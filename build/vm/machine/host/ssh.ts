@@ -101,7 +101,7 @@ export class Ssh {
     const { code, stdout, stderr } = await this.exec(command, options)
     if (code === 0) return stdout
     throw new Error(
-      `\`${command}\` in the guest ended with status ${code}: ${stderr.trim() || stdout.trim()}`,
+      `\`${command}\` in the guest exited with status ${code}: ${stderr.trim() || stdout.trim()}`,
     )
   }
 

@@ -14,7 +14,7 @@ t.test('a program sees a terminal, is typed to, and answers', async t => {
   terminal.write('hello\r')
   t.equal(await terminal.waitFor(/got:\w+/, { timeoutMs: 5000 }), 'got:hello')
   t.equal(await terminal.ended, 3)
-  await t.rejects(terminal.waitFor('more', { timeoutMs: 5000 }), /ended with status 3/)
+  await t.rejects(terminal.waitFor('more', { timeoutMs: 5000 }), /exited with status 3/)
 })
 
 t.test('waiting has a bound', async t => {

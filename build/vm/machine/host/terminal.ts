@@ -101,7 +101,7 @@ export class Terminal {
           return finish(() => resolve(match[0]))
         }
         if (this.#status !== undefined)
-          fail(new Error(`${pattern}: the program ended with status ${this.#status}\n${this.#tail()}`))
+          fail(new Error(`${pattern}: the program exited with status ${this.#status}\n${this.#tail()}`))
       }
       const timer = setTimeout(
         () =>

@@ -235,7 +235,8 @@ async function exportData(parts: Parts, name: string, exchange: Exchange): Promi
       `copy the files from ${home?.name ?? 'its machines'}`,
     )
   }
-  if (!view.machines.has(home.id)) throw new UserError(`${home.name} has the data of ${name}, and is away`)
+  if (!view.machines.has(home.id))
+    throw new UserError(`${home.name} has the data of ${name}, and is unreachable`)
   const isLive = exchange.query.get('live') === '1'
   const isDown = (unit: string): boolean =>
     stateOf(view, unit) === 'failed' ||

@@ -32,7 +32,7 @@ export function journalRoute(
     async answer(exchange, unit) {
       const { query, signal } = exchange
       const [machine, lines] = [query.get('machine') ?? machineId, query.get('lines') ?? '']
-      if (instanceOf(unit!) === undefined) throw new Refusal(404, 'this is no unit of an app')
+      if (instanceOf(unit!) === undefined) throw new Refusal(404, 'this unit does not belong to an app')
       if (!/^\d{1,6}$/.test(lines)) throw new Refusal(400, 'lines must be a number below a million')
       if (machine !== machineId) {
         // Without `machine` the other daemon reads its own journal, so no request goes round in a circle.

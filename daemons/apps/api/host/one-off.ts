@@ -93,7 +93,7 @@ function machineFor(app: AppState, service: Service, view: FleetView, own: strin
   if (machine !== undefined) return machine
   throw new Refusal(
     409,
-    `${service.name} lives on ${home?.name ?? 'a machine'}, which is away`,
+    `${service.name} lives on ${home?.name ?? 'a machine'}, which is unreachable`,
     'run it when that is up',
   )
 }

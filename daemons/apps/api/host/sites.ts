@@ -49,7 +49,7 @@ export class Sites {
   /** @throws SiteAway */
   peer(machineId: string): Peer {
     const machine = this.#fleet().view()?.machines.get(machineId)
-    if (machine === undefined) throw new SiteAway(`the machine ${machineId} is away`)
+    if (machine === undefined) throw new SiteAway(`the machine ${machineId} is unreachable`)
     return { name: machine.name, ...this.#addressOf(machine.ip) }
   }
 
@@ -144,7 +144,7 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
     forUnit('ready', true, (unit, progress, signal) => units.ready(unit, progress, signal)),
     forUnit('lines', false, async unit => {
       const instance = instanceOf(unit)
-      if (instance === undefined) throw new Refusal(404, 'this is no unit of an app')
+      if (instance === undefined) throw new Refusal(404, 'this unit does not belong to an app')
       const app = await store.read(instance.app)
       return shownLines(await journal(unit, LINES_READ), instance, app && versionOf(app, instance))
     }),

@@ -45,7 +45,10 @@ export async function catalogueOf(
   const { on, isDirect } = records.get(`home.${app}`) ?? {}
   const isAway =
     on !== undefined && !isDirect && !sites.some(({ id, state }) => id === on.id && state === 'ready')
-  const [found, notes] = [new Map<string, Found>(), isAway ? [`its backup machine ${on.name} is away`] : []]
+  const [found, notes] = [
+    new Map<string, Found>(),
+    isAway ? [`its backup machine ${on.name} is unreachable`] : [],
+  ]
   for (const { name, repository } of sources) {
     if (wanted !== undefined && found.has(wanted)) break
     const points = await repository.wholePoints().catch(error => void notes.push(reasonOf(error, context)))

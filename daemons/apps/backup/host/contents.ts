@@ -26,7 +26,7 @@ export async function contentsOf(
   { name, head, revision }: Job,
   skip: readonly string[] | undefined,
 ): Promise<Contents> {
-  const notes = uncovered(revision).map(key => `${key} is not covered, because it is no data on the home`)
+  const notes = uncovered(revision).map(key => `${key} is not covered, because it is not data on the home`)
   const contents: Contents = { paths: new Map(), disks: {}, isComplete: true, notes }
   const leaveOut = (key: string, why: string): void => {
     if (skip === undefined)
@@ -43,7 +43,7 @@ export async function contentsOf(
     if (failure && revision.data.some(datum => overlaps(keyOf(datum), key))) throw failure
     if (failure) continue
     const path = await data.pathOf(key)
-    if (path === undefined) leaveOut(key, 'it lies on a device that only Docker mounts')
+    if (path === undefined) leaveOut(key, 'it is stored on a device that only Docker mounts')
     else {
       contents.paths.set(key, path)
       contents.disks[key] = await mountPointOf(path)

@@ -188,7 +188,7 @@ export class Keeper {
     if (points === undefined && this.recordOf(app).offsite?.place === offsite.since)
       throw new UserError(
         `the repository of ${app} is gone from ${repository.access.place}`,
-        'bring it back, or begin anew by fleetctl backups --to',
+        'bring it back, or start a new one with fleetctl backups --to',
       )
     if (points === undefined) await this.#inits.take(() => this.#init(app, repository, like))
     return { repository, points: points ?? [] }

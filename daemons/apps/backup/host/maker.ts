@@ -253,7 +253,9 @@ export class Maker {
     if (present !== undefined && present.id !== machine.id && !isUrgent) {
       if (!this.#awaySince.has(app)) this.#awaySince.set(app, performance.now())
       if (performance.now() - this.#awaySince.get(app)! < AWAY_MINUTES_MAX * minuteMs)
-        throw new UserError(`its backup machine ${present.name} is away, or lacks the extension backup`)
+        throw new UserError(
+          `its backup machine ${present.name} is unreachable, or lacks the extension backup`,
+        )
     }
     this.#awaySince.delete(app)
     const others = (await this.#places.sites()).filter(

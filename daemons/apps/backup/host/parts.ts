@@ -42,7 +42,7 @@ export async function openBackupParts(
     async notesFor(_, revision) {
       if (records.get(`home.${revision.app}`) === undefined && !(await isThere(tools.marker)))
         return [NO_EXTENSION]
-      return uncovered(revision).map(key => `${key} is not backed up, because it is no data on the home`)
+      return uncovered(revision).map(key => `${key} is not backed up, because it is not data on the home`)
     },
     describe: apps => records.get('settings') && backupsOf(records, apps, minuteMs),
   }

@@ -24,7 +24,7 @@ export function machineNamed(view: FleetView, word: string): Home {
   if (found.length === 1) return found[0]!
   const up = [...view.machines.values()].map(({ name }) => name).sort()
   throw new UserError(
-    `${JSON.stringify(word)} ${found.length > 1 ? 'fits several machines' : 'is no machine that is up'}`,
+    `${JSON.stringify(word)} ${found.length > 1 ? 'fits several machines' : 'is not a machine that is up'}`,
     `name one of ${up.join(', ')}`,
   )
 }

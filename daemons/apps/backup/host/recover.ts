@@ -68,7 +68,7 @@ export class Recovery {
     if (resumed === undefined && strangers.length > 0)
       throw new UserError(
         `recover needs a cluster without apps, and this one has ${strangers.join(', ')}`,
-        'fleetctl restore takes one app back',
+        'fleetctl restore restores one app',
       )
     const [older] = olderMachines(sites)
     if (older !== undefined) throw new UserError(older)

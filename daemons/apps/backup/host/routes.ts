@@ -209,7 +209,7 @@ async function backUp(
   const { home, made } = app.head
   if (home === undefined || made.length === 0) throw new UserError(`${name} has no data`)
   const machine = (await fleet.look()).machines.get(home.id)
-  if (machine === undefined) throw new UserError(`${home.name} has the data of ${name}, and is away`)
+  if (machine === undefined) throw new UserError(`${home.name} has the data of ${name}, and is unreachable`)
   progress(`making a point on ${home.name}`)
   const record = await places.ask<HomeRecord>(machine, name, 'point', {}, progress)
   await caughtUp(context, () => records.get('settings') !== undefined)

@@ -96,7 +96,7 @@ export class Shelf {
   async serve(exchange: Exchange): Promise<void> {
     const { method, headers } = exchange.request
     const [, path, kind] = FILE.exec(exchange.path) ?? []
-    if (path === undefined) throw new Refusal(404, 'this is no file of a repository')
+    if (path === undefined) throw new Refusal(404, 'this is not a file of a repository')
     if (
       method === 'POST' &&
       kind === 'data' &&

@@ -187,7 +187,7 @@ export class Tester {
       const details = await docker.inspectContainer(name)
       const verdict = verdictOf(details?.State)
       if (typeof verdict === 'object') throw new UserError(verdict.failure)
-      if (verdict === 'ended') throw new UserError('the container has ended')
+      if (verdict === 'ended') throw new UserError('the container has exited')
       // Without a network nobody can connect, so the kernel is asked for its ports.
       const open = verdict === 'runs' ? await new Inside(root, details!).ports() : []
       const serves =
@@ -196,7 +196,7 @@ export class Tester {
       // The output of the check may have the app's secrets.
       if (performance.now() > endAt)
         throw new UserError(
-          `it has not passed in time${checkOutput(details!.State) ? ', and is unhealthy' : ''}`,
+          `it has not become healthy in time${checkOutput(details!.State) ? ', and is unhealthy' : ''}`,
         )
     }
   }

@@ -137,7 +137,7 @@ export class Transfers {
     const turnedBack = new AbortController()
     const unsubscribe = store.onChange(() => {
       const now = store.apps()?.get(name)
-      if (now !== undefined && !isAsked(now)) turnedBack.abort(new UserError('the roll-out was turned back'))
+      if (now !== undefined && !isAsked(now)) turnedBack.abort(new UserError('the roll-out was rolled back'))
     })
     const order = {
       kind: 'unpack' as const,

@@ -38,7 +38,7 @@ export async function runWorker<Kind extends Order['kind']>(
   try {
     await tools.work(name, signal ? AbortSignal.any([ending, signal]) : ending)
     const { result, error } = JSON.parse((await readIfThere(`${folder}/${RESULT_FILE}`))?.toString() || '{}')
-    if (result === undefined) throw new UserError(error ?? 'orlop-backup has ended without a result')
+    if (result === undefined) throw new UserError(error ?? 'orlop-backup exited without a result')
     return result
   } finally {
     clearInterval(timer)

@@ -35,5 +35,5 @@ t.test("a wrong host key is named, wherever restic cuts ssh's words off", async 
 t.test('another reason is passed on, and a place is unreachable also without one', async t => {
   const denied = 'ann@nas: Permission denied (publickey).'
   t.strictSame(failureAfter(["the server's banner", denied]), unreachable(denied))
-  t.strictSame(failureAfter([]), unreachable('ssh has ended; check the address, the login and the host key'))
+  t.strictSame(failureAfter([]), unreachable('ssh has exited; check the address, the login and the host key'))
 })

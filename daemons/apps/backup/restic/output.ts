@@ -37,7 +37,7 @@ export class Complaints {
   #first = ''
   #fatal = ''
   #last = ''
-  #ssh = 'ssh has ended; check the address, the login and the host key'
+  #ssh = 'ssh has exited; check the address, the login and the host key'
   #verdict: number | undefined
 
   /** It is true once waiting for restic has no use. */

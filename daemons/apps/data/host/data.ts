@@ -315,7 +315,7 @@ export class AppData {
   async #filesOf(key: string): Promise<string> {
     const path = await this.pathOf(key)
     if (path === undefined)
-      throw new UserError(`${key} lies on a device that only Docker mounts`, 'copy it by a container')
+      throw new UserError(`${key} is stored on a device that only Docker mounts`, 'copy it by a container')
     return path
   }
 

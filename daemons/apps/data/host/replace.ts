@@ -257,7 +257,8 @@ export class Replacement {
         Mountpoint: `${root}/var/lib/docker/volumes/${volumeOf(keyOf(datum))}/_data`,
         Options: (datum.kind === 'volume' && datum.options) || null,
       })
-    if (path === undefined) throw new UserError(`${keyOf(datum)} lies on a device that only Docker mounts`)
+    if (path === undefined)
+      throw new UserError(`${keyOf(datum)} is stored on a device that only Docker mounts`)
     return (await unlessAbsent(lstat(path)))?.isSymbolicLink() ? await realpath(path) : path
   }
 }

@@ -64,7 +64,7 @@ async function follow(
   if (words === undefined) throw failure('the registry gave no digest')
   if (signal.aborted) throw failure('appd stops')
   if (late.aborted) throw failure(`it took more than ${PULL_MINUTES_MAX} minutes`)
-  throw failure(reasonOf(words) || 'docker ended without a reason')
+  throw failure(reasonOf(words) || 'docker exited without a reason')
 }
 
 function byApi(docker: Docker, reference: string, login: LoginBody): Way {

@@ -279,7 +279,7 @@ export class Units {
 function parse(unit: string): Instance {
   const instance = instanceOf(unit)
   if (instance === undefined)
-    throw new UserError('this is no unit of an app', 'name it APP.SERVICE.rN@I.service')
+    throw new UserError('this unit does not belong to an app', 'name it APP.SERVICE.rN@I.service')
   return instance
 }
 

@@ -133,7 +133,7 @@ export class Disks {
     for (const { path } of points) {
       const outer = this.#diskAt(posix.dirname(path))
       if (outer !== undefined && this.#failed.has(outer))
-        throw new UserError(`${path} lies on ${outer.step.device}, which is not mounted`)
+        throw new UserError(`${path} is on ${outer.step.device}, which is not mounted`)
       await makeMountPoint(path, target)
     }
     let changed = await applyFilesystem(step, target, this.steps, () => this.#free(disk, node))

@@ -86,7 +86,7 @@ export function oracleCards(document: Value | undefined, session: Session): obje
       const mac = macOf(first(vnic, 'macAddr'))
       if (!session.cards.some(card => card.mac === mac)) {
         session.warn(
-          `the VNIC ${mac ?? 'without macAddr'} is ignored: no card has its address; write a .network file`,
+          `the VNIC ${mac ?? 'without macAddr'} is ignored: no interface has its address; write a .network file`,
         )
         return []
       }
@@ -132,7 +132,9 @@ function akamaiVlans(document: Value | undefined, session: Session): { name: str
       : []
   })
   if (vlans.length === 0 || listed.length === session.cards.length) return vlans
-  session.warn('the VLANs are ignored: the list of interfaces does not fit the cards; write a .network file')
+  session.warn(
+    'the VLANs are ignored: the listed interfaces do not match those of this machine; write a .network file',
+  )
   return []
 }
 

@@ -82,7 +82,7 @@ export async function scalewayLease(session: Session): Promise<string[]> {
   const address = await session.leaseOf?.(mac)
   if (address !== undefined) return [address]
   session.warn(
-    `the private card ${mac} has no IPv4 address, so $private_ipv4 is the public one; turn on DHCP in its network`,
+    `the private interface ${mac} has no IPv4 address, so $private_ipv4 is the public one; turn on DHCP in its network`,
   )
   return []
 }

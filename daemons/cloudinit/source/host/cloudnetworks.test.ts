@@ -59,7 +59,7 @@ t.test('Scaleway: a private card without a lease costs no keys', async t => {
   const { addresses, keys, lines } = await boot(t, 'scaleway', '/conf?format=json', PRIVATE_NICS, options)
   t.strictSame([addresses.private_ipv4, keys], [PUBLIC, KEYS])
   t.strictSame(lines, [
-    `the private card ${MACS[1]} has no IPv4 address, so $private_ipv4 is the public one; turn on DHCP in its network`,
+    `the private interface ${MACS[1]} has no IPv4 address, so $private_ipv4 is the public one; turn on DHCP in its network`,
   ])
 })
 
@@ -84,7 +84,7 @@ t.test('Akamai: a list that does not fit the cards takes DHCP from none', async 
   const { addresses, network, lines } = await boot(t, 'akamai', '/v1/network', fields)
   t.strictSame([addresses.private_ipv4, network], [PUBLIC, []])
   t.strictSame(lines, [
-    'the VLANs are ignored: the list of interfaces does not fit the cards; write a .network file',
+    'the VLANs are ignored: the listed interfaces do not match those of this machine; write a .network file',
   ])
 })
 
@@ -107,7 +107,7 @@ t.test('Oracle: further VNICs, and IPv6', async t => {
     private_ipv6: IPV6,
   })
   t.strictSame(network, [`${SECOND} MTUBytes=9000 Address=10.2.0.9/20 Address=2001:db8:6::9/64`])
-  t.strictSame(lines, [`the VNIC ${ABSENT} is ignored: no card has its address; write a .network file`])
+  t.strictSame(lines, [`the VNIC ${ABSENT} is ignored: no interface has its address; write a .network file`])
 })
 
 const AZURE_NETWORK = '/metadata/instance/network?api-version=2021-02-01'

@@ -198,6 +198,6 @@ t.test('devices that udev has still to handle are waited for', async t => {
     '/run/systemd/network/b.network': file('enp0s18'),
   })
   t.strictSame(await unmatchedNetworkFiles(root), [
-    `a.network: no network card matches eth0; there is ens18 (${MAC}). A card without a file uses DHCP`,
+    `a.network: no network interface matches eth0; there is ens18 (${MAC}). An interface without a file uses DHCP`,
   ])
 })

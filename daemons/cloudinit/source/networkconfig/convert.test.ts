@@ -112,7 +112,7 @@ t.test('a card that a mistake leaves without an address gets no file, and so use
     ['version: 2\nethernets: {eth0: {dhcp4: perhaps}}', 'line 2: dhcp4 must be true or false'],
     [
       'version: 2\nethernets: {"a\\nb": {dhcp4: true}}',
-      'line 2: a card needs a hardware address or a valid name',
+      'line 2: an interface needs a hardware address or a valid name',
     ],
     ['version: 2\nethernets: [a]', 'line 2: ethernets must be a map'],
     ['version: 3', 'line 1: version must be 1 or 2'],
@@ -134,7 +134,7 @@ t.test('files that match no card', async t => {
       ['docker0'],
     )
   t.strictSame(lines('Name=eth0'), [
-    `a.network: no network card matches eth0; there is ens18 (${A}), enp1s1 (${B}). A card without a file uses DHCP`,
+    `a.network: no network interface matches eth0; there is ens18 (${A}), enp1s1 (${B}). An interface without a file uses DHCP`,
   ])
   for (const match of [
     'Name=ens[2-9]*',

@@ -63,7 +63,7 @@ export class NetworkReader {
     if (holder.has(macKey) && mac === undefined)
       return this.problem(holder.at(macKey), `invalid hardware address '${written ?? ''}'`)
     if (mac === undefined && !NAME.test(name ?? ''))
-      return this.problem(holder.origin, 'a card needs a hardware address or a valid name')
+      return this.problem(holder.origin, 'an interface needs a hardware address or a valid name')
     const made = makeInterface(
       label.slice(0, 64),
       mac === undefined ? { name: name! } : { mac, isCard: true },

@@ -29,7 +29,7 @@ export function readVersion1(document: Value, reader: NetworkReader): void {
     const servers = reader.map(entry, ['type', 'address', 'search', 'interface'])
     const name = servers.line('interface')
     const into = name === undefined ? reader.common : named.get(name)
-    if (into === undefined) reader.problem(servers.at('interface'), `no card is called '${name}'`)
+    if (into === undefined) reader.problem(servers.at('interface'), `no interface is called '${name}'`)
     into?.dns.push(...reader.addresses(servers, 'address'))
     into?.domains.push(...reader.domains(servers, 'search'))
   }

@@ -8,7 +8,7 @@ export function notesOn({ from, to }: Plan, { keys, leftOut, expired }: Outcome)
   return [
     keys === 0 &&
       `The source has no keys there in v${from}. --from-api ${from === 2 ? 3 : 2} reads its other API.`,
-    leftOut > 0 && `Left out ${counted(leftOut, 'key')} of fleet with a TTL, which its machines write anew.`,
+    leftOut > 0 && `Left out ${counted(leftOut, 'key')} of fleet with a TTL, which its machines recreate.`,
     expired > 0 && `${counted(expired, 'key')} expired meanwhile.`,
     from === 2 && `v2 lists no names that begin with _. The copy knows ${hidden}; copy others by --prefix.`,
     `${from === 2 && to === 2 ? 'Indexes' : 'Revisions'}, users, roles and passwords are not copied.`,

@@ -81,7 +81,7 @@ export async function readKit(path: string): Promise<Kit> {
   } catch (error) {
     // The parser's message would quote the password.
     throw new Failure(
-      `${path}: ${describeFailure(error instanceof UserError ? error : undefined) ?? 'this is no kit, since it is not JSON'}`,
+      `${path}: ${describeFailure(error instanceof UserError ? error : undefined) ?? 'this is not a kit, since it is not JSON'}`,
     )
   }
 }

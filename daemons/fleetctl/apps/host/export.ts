@@ -24,7 +24,10 @@ export async function exportData(
   appd: Appd,
 ): Promise<number> {
   if (output === '' && process.stdout.isTTY)
-    throw new Failure(`an archive is no text; name a file: fleetctl export ${name} ${name}.tar`, 2)
+    throw new Failure(
+      `cannot write an archive to a terminal; name a file: fleetctl export ${name} ${name}.tar`,
+      2,
+    )
   const at = flags.text('at')
   if (flags.given('at') && (flags.on('live') || !/^(last|\d+(g\d+)?)$/.test(at)))
     throw new Failure(`--at takes last, or a point that fleetctl backups ${name} lists, and no --live`, 2)
@@ -65,7 +68,7 @@ export async function exportData(
 async function save(path: string, fill: (write: Write) => Promise<void>): Promise<void> {
   // The rename would replace a device such as /dev/null.
   if ((await unlessAbsent(stat(path)))?.isFile() === false)
-    throw new Failure(`${path} is no regular file; name one, or leave it out to write to stdout`, 2)
+    throw new Failure(`${path} is not a regular file; name one, or leave it out to write to stdout`, 2)
   const partial = `${path}.${randomBytes(6).toString('hex')}.new`
   const remove = (): void => rmSync(partial, { force: true })
   using _ = beforeEnding(remove)

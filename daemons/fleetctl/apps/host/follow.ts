@@ -138,7 +138,7 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
     if (app.phase === 'returning')
       once(
         'returning',
-        `${isForeign ? 'somebody has turned the roll-out' : 'going'} back to revision ${app.target}`,
+        `${isForeign ? 'somebody is rolling the app' : 'rolling'} back to revision ${app.target}`,
       )
     else if (app.waiting !== '') once(`waiting ${app.waiting}`, `waiting for ${app.waiting}`)
   }

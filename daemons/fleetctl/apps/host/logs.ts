@@ -139,7 +139,7 @@ class AppLogs {
     if (home !== undefined && (service === undefined || hosts.length === 0)) hosts.push(home)
     const needed = hosts.filter(({ id }) => !machines.some(one => one.id === id))
     for (const name of [...needed.map(({ name }) => name), ...away])
-      this.#tellOnce(`${name} is away; its lines are missing`)
+      this.#tellOnce(`${name} is unreachable; its lines are missing`)
     return needed.length === 0
   }
 

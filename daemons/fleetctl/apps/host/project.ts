@@ -109,7 +109,7 @@ async function findCompose(cwd: string, env: NodeJS.ProcessEnv): Promise<Compose
       const { status, stdout, stderr } = await run([...flags, 'config', '--format', 'json'], input)
       const { warnings, errors } = messagesOf(stderr)
       if (status !== 0)
-        throw new UserError(`Compose: ${errors.join(' ') || `it ended with status ${status}`}`)
+        throw new UserError(`Compose: ${errors.join(' ') || `it exited with status ${status}`}`)
       return {
         file: new Field(parse(stdout.toString()), '', new Report()),
         warnings: [...warnings, ...errors],

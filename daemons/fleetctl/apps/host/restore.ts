@@ -94,5 +94,5 @@ async function transfer(
   // A transfer that somebody turns back ends at the same revision, and would look like a success.
   const { generation } = flags.on('no-block') || status !== 0 ? {} : await existing(appd, name)
   if (generation === undefined || generation > begun.generation!) return status
-  throw new Failure(`the ${verb} was turned back, and the data is as it was`)
+  throw new Failure(`the ${verb} was rolled back, and the data is as it was`)
 }

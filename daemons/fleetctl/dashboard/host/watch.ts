@@ -98,7 +98,7 @@ export class Watch {
         hasApps = true
       } catch (error) {
         if (!(error instanceof ApiFailure)) throw error
-        this.#lose(error.status === 503 ? 'etcd is away' : 'fleet cannot be read', reasonOf(error))
+        this.#lose(error.status === 503 ? 'etcd is unreachable' : 'fleet cannot be read', reasonOf(error))
       } finally {
         clearTimeout(timer)
       }

@@ -7,7 +7,7 @@ import { Mark } from './parts.ts'
 import { Apps, Fixes, Machines, Troubles, Units } from './sections.ts'
 
 const TITLE_MARKS = { bad: '✕', warn: '!', moving: '◔', good: '●', idle: '○' } as const
-const GONE = 'it has ended, or this computer has slept. If you start it again, open its new address'
+const GONE = 'it has exited, or this computer has slept. If you start it again, open its new address'
 
 /** The whole page. */
 export function Page(): ComponentChild {

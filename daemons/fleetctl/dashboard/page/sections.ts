@@ -22,7 +22,7 @@ export function Troubles({ troubles, open }: { troubles: Trouble[]; open: Open }
       h(
         'div',
         null,
-        h('p', null, h('b', null, what), since !== undefined && h('time', null, ` since ${timeOf(since)}`)),
+        h('p', null, h('b', null, what), since !== undefined && h('time', null, ` (since ${timeOf(since)})`)),
         why && h('p', null, why),
         lines.length > 0 &&
           h('pre', { tabIndex: 0, role: 'group', 'aria-label': 'Its last lines' }, lines.join('\n')),

@@ -48,7 +48,7 @@ export async function checkArchive(
     } else if (member.header.name === TRAILER_NAME) trailer = (await jsonIn(member)) ?? {}
     else {
       const item = itemOf(member.header)
-      if (item === undefined) throw refusal(member.header.name, 'is no file, folder or link')
+      if (item === undefined) throw refusal(member.header.name, 'is not a file, folder or link')
       hash.update(fingerprint(item))
       const content = (async function* () {
         for await (const chunk of member) {
@@ -91,7 +91,7 @@ class Places {
       this.#folders = new Set()
       this.#root = path
       this.#key = key
-    } else if (!this.#holds(path)) throw refusal(readable(path), 'lies outside its data, or behind a link')
+    } else if (!this.#holds(path)) throw refusal(readable(path), 'is outside its data, or behind a link')
     if (type === 'link' && !this.#holds(target))
       throw refusal(readable(path), 'is a hard link that leaves its data')
     if (type === 'directory') this.#folders.add(path)
@@ -162,7 +162,10 @@ async function jsonIn(member: Member): Promise<object | undefined> {
 }
 
 function notOurs(): UserError {
-  return new UserError('this is no archive of fleetctl export', 'if it is compressed, decompress it first')
+  return new UserError(
+    'this is not an archive of fleetctl export',
+    'if it is compressed, decompress it first',
+  )
 }
 
 function refusal(name: string, why: string): UserError {

@@ -57,7 +57,9 @@ export function checkOffsite(value: unknown): Offsite {
   if (
     !texts.every(text => typeof text === 'string' && text.length <= TEXT_LENGTH_MAX && !text.includes('\0'))
   )
-    throw new UserError(`the off-site place has a field that is no text, or longer than ${TEXT_LENGTH_MAX}`)
+    throw new UserError(
+      `the off-site place has a field that is not a string, or is longer than ${TEXT_LENGTH_MAX}`,
+    )
   const scheme = schemeOf(url!)
   if (!Object.hasOwn(FORMS, scheme)) throw new UserError('an off-site place begins with s3:, sftp: or rest:')
   const [form, example] = FORMS[scheme]!
@@ -89,6 +91,6 @@ export function checkKit(value: unknown): Kit {
   if (typeof format === 'number' && format > KIT_FORMAT)
     throw new UserError(`the kit has format ${format}`, 'recover with a newer release')
   if (format !== KIT_FORMAT || typeof password !== 'string' || !/^[!-~]{1,1024}$/.test(password))
-    throw new UserError('this is no kit', 'name the file that fleetctl backups --kit has written')
+    throw new UserError('this is not a kit', 'name the file that fleetctl backups --kit has written')
   return kitOf(password, offsite)
 }

@@ -45,12 +45,14 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
   const [name, old, time] = [manifest.app, app?.head.home, timeText(point.at, now)]
   const subject = isDataOnly ? `The data of ${name}` : name
   const number = `revision ${revision.number}${revision === wanted ? '' : `, which was ${wanted.number}`}`
-  const lines = [`${subject} goes back to ${time} (point ${point.number}, ${number}), on ${home.name}.`]
+  const lines = [
+    `${subject} will be restored to ${time} (point ${point.number}, ${number}), on ${home.name}.`,
+  ]
   if (old !== undefined)
     lines.push(
       view.machines.has(old.id)
         ? `${name} stops for a moment. Its present data on ${old.name} is kept as a point of its own.`
-        : `${old.name} is away. What was written after ${time} stays on its disk.`,
+        : `${old.name} is unreachable. What was written after ${time} stays on its disk.`,
     )
   const notes = revision.data
     .map(keyOf)
@@ -93,7 +95,9 @@ export function planMove(scene: Scene & { app: AppState }): Planned {
     return refused(busyReason(app) ?? `${name} is ${head.phase}. Deploy it first`)
   if (old.id === home.id) return refused(`${home.name} is the home of ${name} already`)
   if (!view.machines.has(old.id))
-    return refused(`${old.name} has the data, and is away. Run fleetctl restore ${name} --home ${home.name}`)
+    return refused(
+      `${old.name} has the data, and is unreachable. Run fleetctl restore ${name} --home ${home.name}`,
+    )
   const touched = revision.services.flatMap(one => (one.isAtHome && one.kind !== 'job' ? one.name : []))
   const lines = [
     `${name} moves from ${old.name} to ${home.name}, with all its data.`,

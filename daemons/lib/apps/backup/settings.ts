@@ -129,5 +129,5 @@ function skippedKey(word: string, app: PolicyScene['app']): string {
   const key = meant.find(one => data.includes(one))
   if (key !== undefined) return key
   const names = data.map(one => volumeOf(one) ?? one).join(', ') || 'none'
-  throw new UserError(`--skip ${JSON.stringify(word)} is no data of ${app.name}`, `it has ${names}`)
+  throw new UserError(`--skip ${JSON.stringify(word)} is not data of ${app.name}`, `it has ${names}`)
 }

@@ -20,11 +20,7 @@ export function missingChoices(old: Choices, changes: ChoiceChanges): string[] {
     const known = Object.keys(had).map(keyOf)
     for (const [name, value] of Object.entries(asked)) {
       if (value !== '' || known.includes(keyOf(name))) continue
-      report.refuse(
-        `${flag} ${name}=`,
-        `the app has no such ${flag} to take back`,
-        wayOut(keyOf(name), known),
-      )
+      report.refuse(`${flag} ${name}=`, `the app has no such ${flag} to remove`, wayOut(keyOf(name), known))
     }
   }
   check('--route', old.routes, changes.routes, routeKey)

@@ -56,7 +56,7 @@ export function planHome(
   const waiting = revision.services.filter(({ name, isAtHome }) => isAtHome && touched.includes(name))
   if (home !== undefined && machine === undefined && waiting.length > 0)
     plan.refusals.push(
-      `services.${waiting[0]!.name}: ${home.name} has its data, and is away. Deploy when it is back, or choose another machine by --home with --restore or --empty`,
+      `services.${waiting[0]!.name}: ${home.name} has its data, and is unreachable. Deploy when it is back, or choose another machine by --home with --restore or --empty`,
     )
   const candidates = machine === undefined ? [...view.machines.values()] : [machine]
   const wanted = revision.homeMetadata
@@ -107,7 +107,8 @@ function moveProblem(
     if (start === 'empty' && head.made.length > 0)
       return `--empty: ${old.name} is the home already. To lose the data, run fleetctl undeploy --delete-data ${name}`
     if (start !== 'restore') return undefined
-    if (!view.machines.has(old.id)) return `--home: ${old.name} is away. Restore on a machine that is up`
+    if (!view.machines.has(old.id))
+      return `--home: ${old.name} is unreachable. Restore on a machine that is up`
     const units = unitsByService(view, name)
     const runs = (service: string): boolean =>
       (units.get(service) ?? []).some(unit => stateOf(view, unit.name) === 'passed')

@@ -91,10 +91,10 @@ t.test('what is not there cannot be taken back', async t => {
     certificates: { 'shop.orlop.org': '' },
   }
   t.strictSame(plan(asked, { app }).refusals, [
-    '--route https://shpo.orlop.org=: the app has no such --route to take back. Did you mean shop.orlop.org?',
-    '--route b=: the app has no such --route to take back. Name one of shop.orlop.org',
-    '--certificate shop.orlop.org=: the app has no such --certificate to take back. Leave the flag out',
-    '--scale wbe=: the app has no such --scale to take back. Did you mean web?',
+    '--route https://shpo.orlop.org=: the app has no such --route to remove. Did you mean shop.orlop.org?',
+    '--route b=: the app has no such --route to remove. Name one of shop.orlop.org',
+    '--certificate shop.orlop.org=: the app has no such --certificate to remove. Leave the flag out',
+    '--scale wbe=: the app has no such --scale to remove. Did you mean web?',
   ])
 })
 
@@ -119,7 +119,7 @@ t.test("a route to a published number asks whether the container's port was mean
   const question =
     "--route http://a: a route names the container's port, and web publishes its port 80 as 8080. Did you mean web:80? If it does listen on 8080, give it expose: [8080]"
   for (const web of [published(8080, 80), published(8080, 80, { mode: 'host' })])
-    t.strictSame(plan(asked, { web }).refusals, [`${question}, or take the route back by --route http://a=`])
+    t.strictSame(plan(asked, { web }).refusals, [`${question}, or remove the route with --route http://a=`])
   for (const expose of [['8080'], ['8000-8100/tcp']])
     t.strictSame(plan(asked, { web: { ...published(8080, 80), expose } }).refusals, [])
   const web = published(8080, 80, { host_ip: '127.0.0.1' })

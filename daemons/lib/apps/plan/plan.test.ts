@@ -197,8 +197,8 @@ t.test('a home moves only on purpose', async t => {
   t.match(refusals(wish({ home: 'core-1', ...restore })), 'never writes over data')
 
   cluster.view.machines.delete('aa11')
-  t.match(refusals(wish()), /^services.db: core-1 has its data, and is away/)
-  t.match(refusals(wish({ home: 'core-1' })), /^services.db: core-1 has its data, and is away/)
+  t.match(refusals(wish()), /^services.db: core-1 has its data, and is unreachable/)
+  t.match(refusals(wish({ home: 'core-1' })), /^services.db: core-1 has its data, and is unreachable/)
   t.match(refusals(wish({ home: 'core-2' })), /To move it, add --restore/)
   const moved = wish({ home: 'core-2', ...restore })
   t.equal(refusals(moved), '')

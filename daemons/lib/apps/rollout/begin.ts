@@ -48,11 +48,11 @@ export function busyReason(app: AppState | undefined): string | undefined {
   const { name, head } = app
   if (head.phase === 'removing') return `${name} is being removed; wait until that is done`
   if (head.phase === 'returning')
-    return `${name} is going back to revision ${head.target}; wait until that is done`
+    return `${name} is rolling back to revision ${head.target}; wait until that is done`
   if (!isAdvancing(head)) return undefined
   if (isPastReturn(head)) return `${name} is being restored; wait until that is done`
   const way =
-    head.good === 0 ? `end it by fleetctl undeploy ${name}` : `turn it back by fleetctl rollback ${name}`
+    head.good === 0 ? `end it by fleetctl undeploy ${name}` : `roll it back with fleetctl rollback ${name}`
   return `${name} is rolling out revision ${head.target}; wait for it, or ${way}`
 }
 
@@ -159,5 +159,5 @@ function isAdvancing({ phase }: Head): boolean {
 
 function requireHome({ name, head: { home } }: AppState, view: FleetView, hint: string): void {
   if (home !== undefined && !view.machines.has(home.id))
-    throw new UserError(`${home.name} is away, and is the home of ${name}'s data`, hint)
+    throw new UserError(`${home.name} is unreachable, and is the home of ${name}'s data`, hint)
 }

@@ -30,9 +30,9 @@ export function faultOf(app: AppState, target: Revision, view: FleetView, timers
       const exit = containerOf(view, unit, report.machineID)?.lastExit
       const cause = exit?.cause === 'memory' ? `: it ${exitText(exit)}` : ''
       if (stateOn(report) === 'failed')
-        return { ...where, reason: report.reason || `it ended with an error${cause}` }
+        return { ...where, reason: report.reason || `it exited with an error${cause}` }
       if ((timers.endings.get(`${unit} ${report.machineID}`) ?? 0) >= ENDINGS_MAX)
-        return { ...where, reason: `it ended ${ENDINGS_MAX} times${cause}` }
+        return { ...where, reason: `it exited ${ENDINGS_MAX} times${cause}` }
     }
   return undefined
 }
@@ -54,7 +54,7 @@ export function stallOf(app: AppState, target: Revision, view: FleetView, timers
   return {
     ...late,
     machineId: report?.machineID,
-    reason: `it has not passed in ${time}${why ? `: ${why}` : ''}`,
+    reason: `it has not become healthy in ${time}${why ? `: ${why}` : ''}`,
   }
 }
 
@@ -82,7 +82,7 @@ export function failing(
   const blame = unit === undefined || machineId === undefined ? {} : { blamed: { unit, machineId } }
   // The first failure explains why the app tried to go back.
   if (head.phase === 'returning' && head.failure !== undefined) {
-    const both = `${head.failure.reason}. Going back failed too: ${service === '' ? '' : `${service}: `}${reason}`
+    const both = `${head.failure.reason}. The rollback failed too: ${service === '' ? '' : `${service}: `}${reason}`
     return becoming({ ...head, phase: 'failed', failure: { ...head.failure, reason: both } })
   }
   const end =

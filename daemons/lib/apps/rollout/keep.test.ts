@@ -88,7 +88,7 @@ t.test('a new version that turns unhealthy while it is watched rolls back at the
   }
   t.equal(scene.deploy(revision(2, { web: {} })), 'rolling +web.r2@1')
   t.match(scene.settle(11 * 60_000), /^returning -web.r2@1 running$/)
-  t.equal(scene.app.head.failure.reason, 'it has not passed in 10 minutes: its check says: bad page')
+  t.equal(scene.app.head.failure.reason, 'it has not become healthy in 10 minutes: its check says: bad page')
 })
 
 t.test('a new service does not wait for a dependency that runs and stays unhealthy', async t => {
@@ -136,5 +136,5 @@ t.test('a new home that starts empty has its one-off services run again, and a r
 t.test('a server that has ended with 0 is down, and not done', async t => {
   const scene = running({ readyPorts: [80] }, () => 'ended')
   t.equal(scene.settle(HOUR_MS), '')
-  t.equal(rowOf(scene), '0/1 ended with status 0 on core; fleetctl start shop web starts it')
+  t.equal(rowOf(scene), '0/1 exited with status 0 on core; fleetctl start shop web starts it')
 })

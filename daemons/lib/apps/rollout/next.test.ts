@@ -71,7 +71,7 @@ t.test('three endings are a failure, but not while another service starts for th
   t.equal(end() + end() + end() + end(), '')
   scene.report('shop.b.r1@1.service', 'passed')
   t.strictSame([end(), end(), end()], ['', '', 'failed'])
-  t.equal(scene.app.head.failure.reason, 'it ended 3 times')
+  t.equal(scene.app.head.failure.reason, 'it exited 3 times')
 })
 
 t.test('a unit that never passes fails after ten minutes, and rollback does not wait for that', async t => {
@@ -114,7 +114,10 @@ t.test('undeploy removes dependents first, and keeps the head while there is dat
   scene.deploy(revision(1, { app: { dependsOn: ['db'] }, db: DB }))
   scene.app.head = headForUndeploy(scene.app, false, scene.view)
   t.equal(scene.settle(), '-app.r1@1 -db.r1@1 -home removed')
-  t.throws(() => headForUndeploy(scene.app, true, { ...scene.view, machines: new Map() }), /core is away/)
+  t.throws(
+    () => headForUndeploy(scene.app, true, { ...scene.view, machines: new Map() }),
+    /core is unreachable/,
+  )
   scene.app.head = headForUndeploy(scene.app, true, scene.view)
   t.equal(scene.settle(), 'gone')
 })

@@ -138,7 +138,7 @@ function whyShort(
   if (lapsed?.unhealthy !== undefined) return `unhealthy on ${lapsed.machine?.name}: ${lapsed.unhealthy}`
   const start = `fleetctl start ${app} ${service.name} starts it`
   if (lapsed !== undefined && !isOneOff(service))
-    return `ended with status 0 on ${lapsed.machine?.name}; ${start}`
+    return `exited with status 0 on ${lapsed.machine?.name}; ${start}`
   const [worst] = WORST_FIRST.flatMap(wanted => instances.find(({ state }) => state === wanted) ?? [])
   if (worst === undefined)
     return phase === 'failed' ? 'was not started, because the roll-out failed' : 'waits for its turn'

@@ -8,7 +8,8 @@ export function linkServices(drafts: ReadonlyMap<string, Draft>): void {
     const linked = new Set<string>()
     for (const link of draft.field.get('links').list()) {
       const [name = '', alias = name] = link.text().split(':')
-      if (!drafts.has(name)) link.refuse(`${name} is no service of the app`, 'Add it, or name its --profile')
+      if (!drafts.has(name))
+        link.refuse(`${name} is not a service of the app`, 'Add it, or name its --profile')
       drafts.get(name)?.names.push(alias)
       linked.add(name)
     }
@@ -28,7 +29,7 @@ function readDependencies(draft: Draft, drafts: ReadonlyMap<string, Draft>, link
     const other = drafts.get(name)
     if (other === undefined) {
       if (field.get('required').value !== false)
-        field.refuse('it is no service of the app', 'Add it, or name its --profile')
+        field.refuse('it is not a service of the app', 'Add it, or name its --profile')
       continue
     }
     draft.dependsOn.push(name)

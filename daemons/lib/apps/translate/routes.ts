@@ -20,7 +20,7 @@ export function routesOf(context: Context, drafts: ReadonlyMap<string, Draft>): 
   const routes = new Map<string, Route>()
   for (const [from, to] of Object.entries(choices.routes).sort(([a], [b]) => (a < b ? -1 : 1))) {
     const refuse = ({ why, wayOut }: Problem): void =>
-      report.refuse(`--route ${from}`, why, `${wayOut}, or take the route back by --route ${from}=`)
+      report.refuse(`--route ${from}`, why, `${wayOut}, or remove the route with --route ${from}=`)
     // A route that runs must not hold up the deploy of another change.
     const object = (problem: Problem | undefined, isRunning: boolean): void => {
       if (problem === undefined) return
@@ -110,7 +110,7 @@ function review({ input: { choices }, report }: Context, routes: readonly Route[
       report.refuse(
         `--certificate ${host}`,
         'no route with HTTPS has this host',
-        `Add one, or take it back by --certificate ${host}=`,
+        `Add one, or remove it with --certificate ${host}=`,
       )
     else if (lacksIssuer(pem))
       report.note(

@@ -111,7 +111,7 @@ function review(
   if (kind !== 'job' && readyPorts.length > 0 && !(draft.hasHealthCheck ?? image.facts?.hasHealthCheck)) {
     const unless = draft.hasHealthCheck === undefined && !image.facts ? ', unless its image has one' : ''
     report.note(
-      `${name} has no healthcheck${unless}: it passes when port ${readyPorts.slice(0, 5).join(' or ')} answers${arePortsOptional ? ', or after a minute' : ''}`,
+      `${name} has no healthcheck${unless}: it counts as healthy when port ${readyPorts.slice(0, 5).join(' or ')} answers${arePortsOptional ? ', or after a minute' : ''}`,
     )
   }
   if (count > 1 && draft.data.size > 0)

@@ -34,7 +34,11 @@ export function translate(input: TranslateInput): Translation {
 function revisionOf(input: TranslateInput, report: Report): Revision | undefined {
   const { project, choices, number } = input
   if (!isMapping(project) || typeof project.name !== 'string' || !isFolder(project.folder)) {
-    report.refuse('project', 'it has no name, or its folder is no absolute path', 'Deploy it with fleetctl')
+    report.refuse(
+      'project',
+      'it has no name, or its folder is not an absolute path',
+      'Deploy it with fleetctl',
+    )
     return undefined
   }
   const app = project.name
@@ -147,7 +151,7 @@ function draftsOf(services: Field, context: Context): Map<string, Draft> {
 
 function applyScale({ input, report }: Context, drafts: ReadonlyMap<string, Draft>): void {
   for (const [name, count] of Object.entries(input.choices.scale)) {
-    const refuse = (why: string) => report.refuse(`--scale ${name}`, why, `Take it back by --scale ${name}=`)
+    const refuse = (why: string) => report.refuse(`--scale ${name}`, why, `Remove it with --scale ${name}=`)
     const draft = drafts.get(name)
     if (draft === undefined) refuse('the app has no such service')
     else if (draft.isGlobal) refuse('a global service has one instance on each machine')

@@ -63,7 +63,7 @@ export function readJob(
   const parsed = hash === undefined ? 'its object is not readable' : read(hash)
   if (typeof parsed === 'string') return { name, reason: parsed, target }
   if (!isTargetState(desired))
-    return { name, reason: `target-state ${JSON.stringify(desired)} is none`, target }
+    return { name, reason: `target-state ${JSON.stringify(desired)} is not valid`, target }
   const restart = files.get('restart')
   return {
     name,

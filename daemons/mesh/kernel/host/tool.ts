@@ -20,5 +20,5 @@ export async function outputOf(
 ): Promise<string> {
   const { status, stdout, stderr } = await tool(program, args, input)
   if (status === 0) return stdout.toString()
-  throw new UserError(`${program} ${args[0]}: ${stderr.split('\n')[0] || `ended with status ${status}`}`)
+  throw new UserError(`${program} ${args[0]}: ${stderr.split('\n')[0] || `exited with status ${status}`}`)
 }

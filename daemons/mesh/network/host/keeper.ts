@@ -114,7 +114,7 @@ export class BlockKeeper {
       const hasLeft = pool !== undefined && (pool.prefix !== prefix || !hasBlock(pool, block))
       troubles.set(LEASE, [
         ...(other ? [`etcd gives ${other.block} to ${other.address ?? 'another machine'}: ${restart}`] : []),
-        ...(hasLeft ? [`${block} is no block of ${pool.network} any more: ${restart}`] : []),
+        ...(hasLeft ? [`${block} is no longer a block of ${pool.network}: ${restart}`] : []),
       ])
     }
     return await troubles.attempt('check the lease', () =>

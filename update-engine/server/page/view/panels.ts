@@ -100,7 +100,7 @@ function RemoveUnseen({ app, id }: Props): ComponentChild {
 }
 
 function doomedWords({ machines, total }: MachineList): string {
-  if (total === 0) return 'No machine has been away for that long.'
+  if (total === 0) return 'No machine has been out of contact for that long.'
   const more = total > machines.length ? ` and ${count(total - machines.length)} more` : ''
   return `This removes ${many(total, 'machine')}: ${machines.map(({ name }) => name).join(', ')}${more}.`
 }

@@ -32,7 +32,7 @@ const TEXTS: Record<Question['action'], { title: string; text: string; button: s
   },
   back: {
     title: 'Roll the group back',
-    text: 'The present roll-out ends. Every machine with a later version installs this one and restarts, without stages; the window and the limits of the group apply. A machine goes back only to the version that it ran before, unless the channel revokes the one that it runs.',
+    text: 'The present roll-out ends. Every machine with a later version installs this one and restarts, without stages; the window and the limits of the group apply. A machine rolls back only to the version that it ran before, unless the channel revokes the one that it runs.',
     button: 'Roll back',
   },
 }

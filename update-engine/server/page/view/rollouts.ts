@@ -97,7 +97,7 @@ function rolloutCells(group: Group, rollout: Rollout, now: number): ComponentChi
     h(
       'td',
       { 'data-name': 'Version' },
-      h('b', null, rollout.isBack ? `Back to ${rollout.version}` : rollout.version),
+      h('b', null, rollout.isBack ? `Rollback to ${rollout.version}` : rollout.version),
       h('small', null, `on ${count(have)} (${percent(part)})`),
       group.newer === undefined ? null : h('small', null, `${group.newer} is available`),
     ),

@@ -293,7 +293,9 @@ function decode<O extends DescMessage>(schema: O, bytes: Uint8Array): MessageSha
   try {
     return fromBinary(schema, bytes)
   } catch (cause) {
-    throw new CallError(new Status(CODE.internal, `grpc: the answer is no ${schema.name}`), 'sent', { cause })
+    throw new CallError(new Status(CODE.internal, `grpc: the answer is not a valid ${schema.name}`), 'sent', {
+      cause,
+    })
   }
 }
 
