@@ -21,7 +21,7 @@ const FRUGAL_FLAGS =
 /**
  * Parses image/programs.json.
  *
- * @throws UserError naming the file and the program for anything that is no `name: module.ts` pair
+ * @throws UserError naming the file and the program for anything that is not a `name: module.ts` pair
  */
 export function parsePrograms(text: string, file: string): Programs {
   const value = parseJson(text, file)

@@ -14,5 +14,5 @@ t.test('commands in messages are those that a person has', async t => {
     t.equal(asCalled(IN_CHECKOUT, written), written)
   }
   for (const text of ['/images/npm start/a.raw: no such file', '`npm run builder`', '`npm started`'])
-    t.equal(asCalled('orlop', text), text, 'what is no advice stays as it is')
+    t.equal(asCalled('orlop', text), text, 'what is not advice stays as it is')
 })

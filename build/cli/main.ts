@@ -143,7 +143,7 @@ function answer(text: string): number {
 }
 
 process.stdout.on('error', error => {
-  // A reader such as `head` that has seen enough is no failure.
+  // A reader such as `head` that has seen enough is not a failure.
   if ('code' in error && error.code === 'EPIPE') process.exit(0)
   throw error
 })

@@ -14,7 +14,7 @@ export interface Login {
 
 const KEY = /(?:^|[ \t])((?:ssh|ecdsa|sk)-[a-z0-9@.-]+)[ \t]+(AAAA[A-Za-z0-9+/]+={0,2})(?:[ \t]+(.*))?$/
 
-/** `parseLogins` reads a file of the user's. @throws UserError that names a line which is no public key */
+/** `parseLogins` reads a file of the user's. @throws UserError that names a line which is not a public key */
 export function parseLogins(text: string, file: string): Login[] {
   return text.split('\n').flatMap((raw, index) => {
     const line = keyLine(raw)

@@ -236,7 +236,7 @@ function whyNoDrivers({ drivers, network }: Facts, disk: Disk, { modules, settin
   })
 }
 
-/** `machinesOf` keeps the entries of servers that have left their old systems, and makes the others anew. */
+/** `machinesOf` keeps the entries of servers that have left their old systems, and recreates the others. */
 function machinesOf(
   servers: readonly Server[],
   fit: readonly Omit<Planned, 'machine'>[],

@@ -43,7 +43,7 @@ export function loginUserData(name: string, logins: readonly Login[]): string {
 /**
  * `userDataOf` returns the user-data of a machine of the cluster. Maps of the additions merge, and lists add up.
  *
- * @throws UserError for an addition that is no cloud-config, or sets a key that the cluster sets
+ * @throws UserError for an addition that is not a cloud-config, or sets a key that the cluster sets
  */
 export function userDataOf(
   machine: Machine,
@@ -200,7 +200,7 @@ export interface Contents {
   lasting: string[]
 }
 
-/** `contentsOf` looks into user-data. Text that is no cloud-config has nothing. */
+/** `contentsOf` looks into user-data. Text that is not a cloud-config has nothing. */
 export function contentsOf(text: string): Contents {
   let fields: Fields = {}
   try {

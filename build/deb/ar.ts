@@ -13,7 +13,7 @@ export const AR_HEADER_BYTES = 60
  * Parses the header of an ar member that starts at `offset`, where deb(5) allows no long names.
  *
  * @param archiveSize bytes of the whole archive
- * @throws SyntaxError when it is no header, or the member reaches beyond the archive
+ * @throws SyntaxError when it is not a header, or the member reaches beyond the archive
  */
 export function parseArHeader(header: Uint8Array, offset: number, archiveSize: number): ArMember {
   const text = Buffer.from(header).toString('latin1')

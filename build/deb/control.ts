@@ -3,7 +3,7 @@ export type Stanza = Map<string, string>
 
 /**
  * Parses Debian control data (deb822: `Packages`, `Release`, a package's `control`, apt's `*.sources`) into
- * stanzas. Lines that start with `#` are comments. Lines that are no field are ignored, as apt does.
+ * stanzas. Lines that start with `#` are comments. Lines that are not fields are ignored, as apt does.
  */
 export function parseStanzas(text: string): Stanza[] {
   const stanzas: Stanza[] = []

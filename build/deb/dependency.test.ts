@@ -30,7 +30,7 @@ t.test('provides', async t => {
   ])
 })
 
-t.test('what is no dependency', async t => {
+t.test('what is not a dependency', async t => {
   for (const bad of ['a b', 'a (>=)', 'a (1)', '(>= 1)', 'a (== 1)', 'a | ', 'a (>= 1']) {
     t.throws(() => parseDependencies(bad), SyntaxError, bad)
   }

@@ -24,7 +24,7 @@ const ALTERNATIVE =
 /**
  * Parses the value of `Depends`, `Pre-Depends`, `Conflicts` or `Breaks`. Empty items are skipped.
  *
- * @throws SyntaxError naming the item that is no dependency
+ * @throws SyntaxError naming the item that is not a dependency
  */
 export function parseDependencies(field: string | undefined): Dependency[] {
   if (field === undefined) return []

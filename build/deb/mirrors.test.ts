@@ -36,7 +36,7 @@ t.test('one-line sources', async t => {
   })
 })
 
-t.test('archives of others are no mirrors', async t => {
+t.test('archives of others are not mirrors', async t => {
   const others = [
     ...parseSources('Types: deb\nURIs: https://node.test/node_20.x\nSuites: nodistro\nComponents: main\n'),
     ...parseSourcesList(`
@@ -52,7 +52,7 @@ t.test('archives of others are no mirrors', async t => {
   t.equal(chooseMirrors([...others, ...parseSources(DEBIAN)], {}).main, 'http://mirror.test/debian')
 })
 
-t.test('disabled sources are no mirrors', async t => {
+t.test('disabled sources are not mirrors', async t => {
   t.throws(
     () => chooseMirrors(parseSources(DEBIAN.replaceAll('Types:', 'Enabled: no\nTypes:')), {}),
     /cannot tell/,

@@ -11,7 +11,7 @@ const GENERATED = /^# Automatically added by .*?^# End automatically added secti
 
 /**
  * The commands of an installation script that would change the machine: one line each, for people who decide whether an
- * extension needs them. A script is never run, and this is no shell: it finds commands in their usual positions.
+ * extension needs them. A script is never run, and this is not a shell: it finds commands in their usual positions.
  */
 export function deedsOf(script: string): string[] {
   const lines = script.replaceAll(GENERATED, '').replaceAll('\\\n', ' ').split('\n')

@@ -49,7 +49,7 @@ export function pathsOf(
  * Lists the security releases above `from` in its major line, oldest first.
  *
  * @param name how to call the index in messages
- * @throws UserError when the text is no index, or one from before `from`
+ * @throws UserError when the text is not an index, or one from before `from`
  */
 export function securityReleases(text: string, from: string, name: string): NodeRelease[] {
   const line = parseIndex(text, name).filter(({ version }) => lineOf(version) === lineOf(from))

@@ -69,6 +69,6 @@ t.test('any earlier document catches up, also after more changes than it lists',
   t.equal(
     changeOf({ days: 7 }, channels[300], next(channels[300], {}), 301),
     undefined,
-    'signing alone is no change',
+    'signing alone is not a change',
   )
 })

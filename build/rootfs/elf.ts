@@ -28,7 +28,7 @@ interface Segment {
 }
 
 /**
- * Reads the dynamic part of an ELF file; undefined when it is no ELF file. Only 64-bit little-endian files are read in
+ * Reads the dynamic part of an ELF file; undefined when it is not an ELF file. Only 64-bit little-endian files are read in
  * full; for others, only the header is reported. Source: the System V ABI, chapters 4 and 5.
  *
  * @throws Error when an ELF file contradicts itself

@@ -62,7 +62,7 @@ export function encodeCache(libraries: CachedLibrary[]): Uint8Array {
 /**
  * The libraries in a cache file, in its order.
  *
- * @throws UserError when it is no such file, or is cut short
+ * @throws UserError when it is not such a file, or is cut short
  */
 export function decodeCache(bytes: Uint8Array): CachedLibrary[] {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

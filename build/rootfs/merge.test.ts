@@ -31,7 +31,7 @@ t.test('old paths land in usr, times are cut, base-files decides on folders', as
   t.equal(tree.get('usr/local')?.mtime, 1)
 })
 
-t.test('the same file twice is no conflict, a different one is', async t => {
+t.test('the same file twice is not a conflict, a different one is', async t => {
   const one = contents('one', [file('etc/x', 'same'), directory('etc/d')])
   t.ok(mergePackages([one, contents('two', [file('etc/x', 'same'), directory('etc/d')])], 9).has('etc/x'))
   for (const other of [file('etc/x', 'other'), file('etc/x', 'same', { mode: 0o600 }), link('etc/x', 'y')])

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { isNonFree, type Lock, type LockedPackage, packagesOf } from '../deb/lock.ts'
 import type { Recipe } from './recipe.ts'
 
-/** Software inside the image that is no Debian package: what our binary is made of. */
+/** Software inside the image that is not a Debian package: what our binary is made of. */
 export interface BundledSoftware {
   name: string
   version: string

@@ -42,7 +42,7 @@ export class Tree {
    * Puts an entry, replacing what has its name. Links above it are followed (`bin/ls` lands in `usr/bin/ls` when
    * `bin` is a link to `usr/bin`), missing folders above it are made (root, 0755). Returns the path it landed at.
    *
-   * @throws UserError when something above it is no folder, or a folder would be replaced by something else
+   * @throws UserError when something above it is not a folder, or a folder would be replaced by something else
    */
   put(entry: TreeEntry): string {
     const path = this.landing(entry.path)

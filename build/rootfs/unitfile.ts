@@ -6,7 +6,7 @@ export interface UnitFile {
   words(section: string, key: string): string[]
 }
 
-/** Parses the syntax of systemd.syntax(7); what is no assignment is ignored, as systemd does with a warning. */
+/** Parses the syntax of systemd.syntax(7); what is not an assignment is ignored, as systemd does with a warning. */
 export function parseUnit(...texts: string[]): UnitFile {
   const assignments = new Map<string, string[]>()
   for (const text of texts) parseInto(text, assignments)

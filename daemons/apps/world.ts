@@ -58,7 +58,7 @@ export interface Backups {
   describe(apps: readonly AppState[]): BackupsBody | undefined
 }
 
-/** `SiteAway` is no failure of a roll-out: the leader asks again. */
+/** `SiteAway` is not a failure of a roll-out: the leader asks again. */
 export class SiteAway extends Error {
   override name = 'SiteAway'
 }

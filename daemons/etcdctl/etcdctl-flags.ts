@@ -16,9 +16,9 @@ export interface Settings {
   caFile: string
   /** `user` or `user:password`; '' for none. */
   username: string
-  /** Time for a member to begin its answer; 0 is no limit. */
+  /** Time for a member to begin its answer; 0 means no limit. */
   timeoutMs: number
-  /** Time for a command except watches; 0 is no limit (with the original it is no time at all). */
+  /** Time for a command except watches; 0 means no limit (with the original it means no time at all). */
   totalTimeoutMs: number
 }
 

@@ -49,7 +49,7 @@ export interface ConnectOptions {
   certFile: string
   keyFile: string
   skipVerify: boolean
-  /** The timeout of one request; 0 is no limit. */
+  /** The timeout of one request; 0 means no limit. */
   timeoutMs: number
   tunnel: string
   ssh: SshOptions

@@ -197,7 +197,7 @@ t.test('an agent that does not say what it had done is believed when time has pa
   )
 })
 
-t.test('a state of before the start is no end of it', async t => {
+t.test('a state from before the start does not end the wait', async t => {
   for (const [before, after, why] of [
     ['inactive', 'inactive', undefined],
     ['failed', 'active', undefined],

@@ -52,7 +52,7 @@ async function seedOn(machine, archive, isRestore = true) {
   return { machineId: machine.home.id, upload: await machine.data.saveUpload(bytesOf(archive)), isRestore }
 }
 
-t.test('data is made once, and never anew', async t => {
+t.test('data is made once, and never recreated', async t => {
   const { data, volumes, home, root } = await machineFor(t, 'one')
   const made = await data.makeData(SHOP, [], undefined)
   t.equal(fs.statSync(`${root}/var/lib/apps`).mode & 0o777, 0o700)

@@ -89,7 +89,7 @@ t.test('a container restarts while etcd is away, and etcd wins when it answers',
   t.equal(text(), 'two', 'the app was removed, and deployed again with the same numbers')
 })
 
-t.test('missing data is not made anew, and two versions never share data', async t => {
+t.test('missing data is not recreated, and two versions never share data', async t => {
   const m = await openMachine(t)
   const db = (A: string) => ({
     db: { environment: { A }, volumes: [volume('db', '/db')] },

@@ -31,7 +31,7 @@ const cases: [name: string, wrong: Wrong, pattern: RegExp][] = [
     /image\/recipe\.json.*slot/,
   ],
   [
-    'a recipe that is no JSON',
+    'a recipe that is not JSON',
     { file: 'image/recipe.json', replace: text => text.slice(0, -9) },
     /image\/recipe\.json/,
   ],

@@ -67,7 +67,7 @@ t.test('wrong words get one line and status 2', async t => {
 })
 
 t.test('right words for things that are not there get one line and status 1', async t => {
-  const folder = t.testdir({ 'no.raw': 'this is no disk image', 'empty.raw': '' })
+  const folder = t.testdir({ 'no.raw': 'this is not a disk image', 'empty.raw': '' })
   const cases: [words: string[], pattern: RegExp][] = [
     [['inspect', '/nonexistent.raw'], /\/nonexistent\.raw: no such file/],
     [['inspect', `${folder}/no.raw`], /no\.raw/],

@@ -97,7 +97,7 @@ t.test('reads that are late are noticed', async t => {
     cluster.links.heal({ reset: false })
     await clients.finish()
   }
-  t.match(explain(clients), /no order of the operations on \/files/, 'the checker is no rubber stamp')
+  t.match(explain(clients), /no order of the operations on \/files/, 'the checker is not a rubber stamp')
 })
 
 /** `explain` tells why the histories cannot be right, or undefined. */

@@ -38,7 +38,7 @@ onBothSides(t, 'one start with an empty --wal-dir loses nothing', async (t, side
     t.strictSame(readdirSync(wal), [])
   } else {
     await member.serve()
-    t.equal(await get(), 'v8', 'the original founds its cluster anew, on the old keys')
+    t.equal(await get(), 'v8', 'the original founds its cluster again, on the old keys')
     await member.stop()
   }
   rmSync(wal, { recursive: true })

@@ -72,7 +72,7 @@ async function loseLease(t: Test, f: LiveFleet, client: V3Client): Promise<void>
     return counts.reduce((a, b) => a + b) === 9 && sizes.every((size, at) => size === 2 * counts[at]!)
   }
   await until(isWhole, WAIT_MS)
-  t.equal(systemd.starts.get('g.service'), 1, 'after a lost lease all keys are written anew')
+  t.equal(systemd.starts.get('g.service'), 1, 'after a lost lease all keys are rewritten')
 }
 
 async function loseMachine(t: Test, f: LiveFleet, client: V3Client): Promise<void> {

@@ -94,7 +94,7 @@ t.test('a file that grows, one that is rotated, and one that is new', async t =>
   await other.write(lines(5, 2))
   await other.write([[...late!.filter(({ name }) => name !== 'MESSAGE'), { name: 'MESSAGE', value: 'late' }]])
   await until(() => everything.got.length === 16)
-  t.equal(everything.got.at(-1), 'late', 'and copies of what was read are no news')
+  t.equal(everything.got.at(-1), 'late', 'and copies of what was read are not news')
   await writer.write(lines(22, 1))
   await until(() => everything.got.at(-1) === 'line 22')
   await other.end()

@@ -92,7 +92,7 @@ t.test('the first line, and the troubles in their order', async t => {
   t.equal(said(), '3 machines, 1 app: all is well')
   const services = [{ ...serviceOf('shop', 'web', 0), wanted: 1, why: 'starts on core-0' }]
   Object.assign(app, { phase: 'rolling', target: 2, touched: ['web'], services })
-  t.equal(said(), '3 machines, 1 app: shop is rolling out revision 2', 'a roll-out is no trouble')
+  t.equal(said(), '3 machines, 1 app: shop is rolling out revision 2', 'a roll-out is not a problem')
   const certificates = [
     { host: 'good.example.com', expiresAt: NOW + 1, isOwn: false, why: '' },
     { host: 'old.example.com', expiresAt: NOW, isOwn: true, why: '' },

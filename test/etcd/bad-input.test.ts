@@ -12,7 +12,7 @@ async function ends(t: Test, program: Program, line: RegExp): Promise<void> {
   t.notMatch(program.log, /\n\s+at /, 'no stack')
 }
 
-t.test('other clusters, other versions, and who is no member', async t => {
+t.test('other clusters, other versions, and non-members', async t => {
   const folder = await ownFolder(t)
   const [n1, n2] = [new Place('n1', folder), new Place('n2', folder)]
   const p1 = n1.start(t, [])

@@ -10,7 +10,7 @@ function srv(target: string, port = 2380): DnsRecord {
   return { srv: { port, target } }
 }
 
-t.test('founders, a proxy, and records that are no good', async t => {
+t.test('founders, a proxy, and records that are invalid', async t => {
   const folder = await ownFolder(t)
   const [n1, n2, alone, front] = ['n1', 'n2', 'alone', 'front'].map(
     name => new Place(name, folder),

@@ -64,7 +64,7 @@ t.test('paths and methods', async t => {
   t.equal(
     (await ask('GET', '/fleet/v1/units?x=%zz&nextPageToken=%zz')).text,
     '{}',
-    'what cannot be read is no token',
+    'what cannot be read is not a token',
   )
   t.strictSame(await ask('GET', '/fleet/v1/state'), {
     status: 200,

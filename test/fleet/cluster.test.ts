@@ -6,7 +6,7 @@ import type { Node } from '../sim/cluster.ts'
 import { FakeCluster } from './lib/cluster.ts'
 import { TestFleet } from './lib/fleet.ts'
 
-/** Longer than an agent waits before it has systemd read its files anew. */
+/** Longer than an agent waits before it has systemd read its files again. */
 const CALM_MS = 10_000
 const UNIT = '[Service]\nExecStart=/bin/sleep 1\n'
 const GLOBAL = `${UNIT}\n[X-Fleet]\nGlobal=true\n`

@@ -80,7 +80,7 @@ t.test('a daemon that does not understand it comes and goes', async t => {
   // The original takes back its state of a global unit with those of all others.
   await f.pass(f.client.keys.delete(f.keys.statesOf('g.service'), { recursive: true }))
   await f.clock.advance(TTL_MS)
-  t.equal(words(f).size, all(3), 'and they say it anew')
+  t.equal(words(f).size, all(3), 'and they say it again')
   await f.stop(older)
   await f.clock.advance(30_000)
   t.ok(areRenewed(f), 'it may only be restarted')

@@ -318,7 +318,7 @@ t.test('why a unit has no machine, and when it gets one', async t => {
   t.equal(await f.read(f.keys.jobKey('u.service', 'problem')), undefined)
 })
 
-t.test('systemd reads its files anew when it has to, and else when things are calm', async t => {
+t.test('systemd reads its files again when it has to, and else when things are calm', async t => {
   const f = new TestFleet()
   t.teardown(() => f.close())
   const { systemd } = f.add('a')

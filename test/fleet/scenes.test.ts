@@ -117,7 +117,7 @@ t.test('a new text runs also when the daemon was killed after it was written', a
   t.match(a.systemd.runs.get('a.service'), /sleep 2/)
 })
 
-t.test('a unit that was let go of by half, and is wanted again, is loaded and started anew', async t => {
+t.test('a unit that was let go of by half, and is wanted again, is reloaded and restarted', async t => {
   for (const verb of ['disable', 'resetFailed'] as const) {
     const f = await fleetOf(['a'])
     const a = f.machines.get('a')!

@@ -29,7 +29,7 @@ const FILES = new Map<string, Buffer>([
   ),
 ])
 
-t.test('the table and the ESP are made anew, and all else stays', async t => {
+t.test('the table and the ESP are recreated, and all else stays', async t => {
   const { raw, out, make, context, parts } = await smallDisk(t)
   const { tools } = context
   const { esp, gpt } = await withDisk(raw, tools, async disk => ({

@@ -30,7 +30,7 @@ t.test('two machines meet through their guards, and mend them', { skip }, async 
   await two.start()
   t.equal(await reach(two.address, patience(5_000)), two.address, 'it is ready with its tunnel')
   t.strictSame(await readStrangers(one.place.tool), [two.address])
-  t.notMatch(await one.prints('status', / up\n/), /refused/, 'a member is no stranger any more')
+  t.notMatch(await one.prints('status', / up\n/), /refused/, 'a member is no longer a stranger')
 
   await two.daemon.kill()
   t.equal(await reach(two.address, patience(5_000)), two.address, 'the kernel goes on without the daemon')

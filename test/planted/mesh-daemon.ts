@@ -52,7 +52,7 @@ export const MESH_DAEMON_MISTAKES: readonly Mistake[] = [
     test: `${KERNEL}/kernel.test.ts`,
   },
   {
-    // etcd calls whoever takes the address of a peer that is no member yet.
+    // etcd calls whoever takes the address of a peer that is not a member yet.
     name: 'noOutputChain',
     edits: edits(`${KERNEL}/firewall.ts`, ["'filter hook output priority -10'", 'undefined']),
     test: FIREWALL_TEST,

@@ -48,7 +48,7 @@ t.test('what is written is read', async t => {
   }
 })
 
-t.test('what is no log is refused', async t => {
+t.test('what is not a log is refused', async t => {
   const head = encodeHead({ entries: 1, sectorSize: 512 })
   for (const [name, bytes, message] of [
     ['nothing', new Uint8Array(), /ends after 0 of 28 bytes/],

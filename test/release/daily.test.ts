@@ -63,7 +63,7 @@ function run(line: string, aheadMs = 0): Promise<Said> {
   })
 }
 
-/** Runs a line, and checks that both channels are signed anew and have lost nothing. */
+/** Runs a line, and checks that both channels are signed again and have lost nothing. */
 async function signs(t: typeof import('tap').default, line: string): Promise<void> {
   const read = () => Promise.all(['beta', 'stable'].map(name => channelIn(web, name)))
   const before = await read()

@@ -97,7 +97,7 @@ t.test('a version that is revoked while it waits is not started, and never taken
     reason: /1\.1\.0 is withdrawn: it is revoked/,
   })
   t.equal(await asksForRestart(), false)
-  t.equal((await machine.slots()).b.tries, 0, 'it is no fallback either')
+  t.equal((await machine.slots()).b.tries, 0, 'it is not a fallback either')
   t.equal(await machine.boot(), '1.0.0')
   await publish(['1.1.0'])
   t.match(await check({ isOnDemand: true, retries: true }), {

@@ -62,7 +62,7 @@ t.test('a full STATE excuses only the checks that need room', async t => {
   }
 })
 
-t.test('a write that finds no space is no failure, on whichever disk', async t => {
+t.test('a write that finds no space is not a failure, on whichever disk', async t => {
   const machine = machineWith(t, ROOMY)
   symlinkSync('/dev/full', join(machine.root, 'home/.orlop-health'))
   t.strictSame(machine.run('usr/lib/orlop/health'), {

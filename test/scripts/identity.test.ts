@@ -46,7 +46,7 @@ t.test('a disk that returns to its machine has its identity again', async t => {
   t.strictSame(machine.files('state'), ORIGINAL)
 })
 
-t.test('the same UUID in the other byte order is no clone', async t => {
+t.test('the same UUID in the other byte order is not a clone', async t => {
   const machine = original(t)
   t.strictSame(machine.run(CHANGE, ['78563412-bc9a-f0de-1111-222233334444']), { status: 0, said: '' })
   t.strictSame(inUse(machine), Object.keys(ORIGINAL).toSorted())

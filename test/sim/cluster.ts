@@ -135,7 +135,7 @@ export class Cluster {
     node.standing = 'lost'
   }
 
-  /** The member is no part of the cluster any more. */
+  /** The member is no longer part of the cluster. */
   retire(node: Node): void {
     this.stop(node, 'process')
     node.standing = 'removed'

@@ -17,7 +17,7 @@ import { Schedule, US_PER_MS } from './world/schedule.ts'
 export const EVENTS_DEFAULT = 40_000
 /** A healed cluster must elect and commit within this simulated time, and converge within as much again. */
 export const LIVENESS_MS_MAX = 30_000
-/** The last leases must expire within this time, and each election begins them anew. */
+/** The last leases must expire within this time, and each election restarts them. */
 const TRAFFIC_END_MS_MAX = 120_000
 /** Events of one liveness phase; more means that it runs in circles. */
 const LIVENESS_EVENTS_MAX = 2_000_000

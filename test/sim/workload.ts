@@ -206,6 +206,6 @@ function outputOf(reply: Reply): KeyOutput | QueueOutput {
     case 'error':
       return { error: reply.error }
     default:
-      throw new Error(`${reply.kind} is no answer to a key's operation`)
+      throw new Error(`${reply.kind} is not an answer to a key's operation`)
   }
 }

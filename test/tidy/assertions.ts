@@ -33,7 +33,7 @@ export function checkAssertions(sources: readonly Source[]): string[] {
   return problems
 }
 
-/** The arguments that begin at `start`. The insides of calls among them are left out: they are no part of the pattern. */
+/** The arguments that begin at `start`. The insides of calls among them are left out: they are not part of the pattern. */
 function argumentsOf(program: string, start: number): string[] {
   const found = ['']
   let [brackets, parentheses] = [0, 0]

@@ -29,7 +29,7 @@ export function checkManifest(manifest: Manifest, sources: readonly Source[]): s
   ) as Record<string, string>
   const problems = Object.entries(declared)
     .filter(([, version]) => !EXACT.test(version))
-    .map(([name, version]) => `package.json: ${name} ${version} is no exact version`)
+    .map(([name, version]) => `package.json: ${name} ${version} is not an exact version`)
   const code = sources.filter(source => isCode(source) || source.path.endsWith('.mjs'))
   const imported = new Set(code.flatMap(({ text }) => importsOf(text).map(item => packageOf(item.specifier))))
   for (const name of Object.keys(declared)) {

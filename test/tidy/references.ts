@@ -43,7 +43,7 @@ function checkComments(
     for (const [, raw] of quoted!.matchAll(/"([^"]+)"/g)) {
       const heading = raw!.replaceAll(/\s*\n\s*(?:\*|\/\/|#)?\s*/g, ' ')
       if (headings?.includes(heading) === false)
-        problems.push(`${place(index)} names "${heading}", which is no heading of ${page}`)
+        problems.push(`${place(index)} names "${heading}", which is not a heading of ${page}`)
     }
   }
   return [...problems, ...checkNames(path, comments, paths)]
@@ -63,7 +63,7 @@ function checkLinks(
     const place = `${path}:${prose.slice(0, index).split('\n').length}`
     if (!paths.has(target)) problems.push(`${place} links to ${target}, which is not there`)
     else if (anchor !== undefined && !anchorsOf(pages.get(target) ?? []).includes(anchor))
-      problems.push(`${place} links to #${anchor}, which is no heading of ${target}`)
+      problems.push(`${place} links to #${anchor}, which is not a heading of ${target}`)
   }
   return [...problems, ...checkNames(path, prose, paths)]
 }

@@ -6,11 +6,23 @@ const REGEX_MAY_FOLLOW = /(^|=>|[=(,:;!&|?{}[+\-*%<>~^]|\b(return|typeof|case|in
  * The program alone: types, comments and the insides of strings and regular expressions are blanks, every other
  * character and every line stays where it was. Code between `${` and `}` of a template counts as inside.
  *
- * @throws SyntaxError when it is no TypeScript that Node can strip
+ * @throws SyntaxError when it is not TypeScript that Node can strip
  */
 export function programOf(text: string): string {
   if (!programs.has(text)) programs.set(text, blankQuiet(text))
   return programs.get(text)!
+}
+
+/** `stringsOf` returns the strings and templates of a source as they are written, each with its offset. */
+export function stringsOf(text: string): { at: number; literal: string }[] {
+  const [code, program] = [stripTypeScriptTypes(text), programOf(text)]
+  const strings = []
+  for (let at = 0; at < code.length; ) {
+    const end = endOfQuiet(code, at, program.slice(0, at))
+    if (end > at && code[at] !== '/') strings.push({ at, literal: code.slice(at, end) })
+    at = Math.max(end, at + 1)
+  }
+  return strings
 }
 
 /** Several rules read each source. */
@@ -120,7 +132,7 @@ export function functionsOf(program: string): FunctionSpan[] {
 
 /**
  * `headOfFunction` tells where the parameters of the function begin whose body opens at this brace; undefined when it
- * is no body.
+ * is not a body.
  */
 function headOfFunction(program: string, brace: number): number | undefined {
   const before = program.slice(0, brace).trimEnd()

@@ -202,8 +202,8 @@ t.test('references lead somewhere', t => {
     ['build/x.ts', "a('docs/gone.md')", undefined],
     ['build/x.ts', '// (docs/a.md, "Orders & limits")', undefined],
     ['build/x.ts', '/**\n * (docs/a.md, "Orders &\n * limits").\n */', undefined],
-    ['build/x.ts', '/**\n * (docs/a.md,\n * "Order").\n */', /"Order", which is no heading/],
-    ['build/x.ts', '// docs/a.md, "Twice" and "in code"', /"in code", which is no heading/],
+    ['build/x.ts', '/**\n * (docs/a.md,\n * "Order").\n */', /"Order", which is not a heading/],
+    ['build/x.ts', '// docs/a.md, "Twice" and "in code"', /"in code", which is not a heading/],
     ['build/x.ts', `// (specification ${'§'}2)`, /name a page below docs/],
     ['build/x.ts', `// (specification ${'f'}.7)`, /name a page below docs/],
     ['build/x.ts', '// RFC 9110 §5, and what the specification allows.', undefined],
@@ -213,9 +213,9 @@ t.test('references lead somewhere', t => {
     ['docs/x.md', '[a](a.md) [b](../image/x) [c](../image) [d](https://example.org/x#y)', undefined],
     ['docs/x.md', '[a](a.md#orders--limits) [b](a.md#twice-1)', undefined],
     ['docs/x.md', 'one\n[a](b.md)', /x\.md:2 links to docs\/b\.md/],
-    ['docs/x.md', '[a](a.md#order)', /#order, which is no heading of docs\/a\.md/],
+    ['docs/x.md', '[a](a.md#order)', /#order, which is not a heading of docs\/a\.md/],
     ['docs/x.md', '`docs/a.md` `x.ts` `daemons/NAME/main.ts` `y/x.ts`', /x\.md:1 names y\/x\.ts/],
-    ['docs/x.md', '# Own\n[a](#own) [b](#other)', /#other, which is no heading of docs\/x\.md/],
+    ['docs/x.md', '# Own\n[a](#own) [b](#other)', /#other, which is not a heading of docs\/x\.md/],
   ]
   for (const [path, text, problem] of planted) {
     const found = checkReferences([...pages, file(path, text)]).join('\n')
@@ -244,7 +244,7 @@ t.test('no key, no name of one machine, no broken JSON', async t => {
 t.test('dependencies are exact, used and declared', async t => {
   const code = [file('build/a.ts', "import a from '@x/a/b'\nimport c from 'c'")]
   t.match(checkManifest({ dependencies: { '@x/a': '^1.0.0', c: '1.0.0', d: '1.0.0' } }, code), [
-    /@x\/a \^1\.0\.0 is no exact version/,
+    /@x\/a \^1\.0\.0 is not an exact version/,
     /nothing uses d/,
   ])
   t.match(checkManifest({ dependencies: { '@x/a': '1.0.0' } }, code), [/lacks c/])

@@ -93,7 +93,7 @@ t.test('the default drive', async t => {
   )
   t.equal(await said(machine, `hostname; ${ADDRESSES}`), 'db\n10.0.2.51/24')
   t.equal(await said(machine, 'sudo sh -c "cat /home/*/.ssh/authorized_keys.d/*"'), `${key}\n${key}`)
-  t.equal(await said(machine, identity), before, 'a new instance-id is no clone')
+  t.equal(await said(machine, identity), before, 'a new instance-id is not a clone')
   const unmatched = `00-eth1.network: no network interface matches ${cards[1].mac}; there is ens18 (${MAC})`
   t.match(await said(machine, JOURNAL), unmatched)
   t.match(await said(machine, BANNER), unmatched)

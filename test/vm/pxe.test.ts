@@ -79,7 +79,7 @@ for (const firmware of ['bios', 'uefi'] as const)
     t.equal(await said(machine, 'hostname; cat /etc/rack'), 'core-07\na3')
     if (firmware === 'uefi') {
       const code = await said(machine, 'sudo grep "Kernel code" /proc/iomem')
-      t.ok(Number.parseInt(code, 16) <= 32 << 20, `the start was no luck: ${code}`)
+      t.ok(Number.parseInt(code, 16) <= 32 << 20, `the start was not luck: ${code}`)
       t.notMatch(await said(machine, 'sudo grep -m1 " _text$" /proc/kallsyms'), /^ffffffff81000000/, 'KASLR')
     }
     await machine.close()

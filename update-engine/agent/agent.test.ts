@@ -324,7 +324,7 @@ t.test('an old channel is not taken again, a stale one only by hand', async t =>
   t.match(await update(), { reason: 'the channel offers no release' })
   mirror.channelVersion = 0
   await mirror.channel([offered], { version: 0 + 1 })
-  t.match(await update(), { operation: 'UPDATED_NEED_REBOOT' }, 'the same number is no step back')
+  t.match(await update(), { operation: 'UPDATED_NEED_REBOOT' }, 'the same number is not a step back')
   await (await machine.engine()).reset()
   await mirror.channel([offered], { version: 9 })
   await update()
@@ -350,7 +350,7 @@ t.test('a rollback index that a channel asks for stays, whatever channel comes l
   t.match(await update(), { hasFailed: true, reason: /stable.json is for arm64/ })
 })
 
-t.test('a stolen key is no use after a new root', async t => {
+t.test('a stolen key is useless after a new root', async t => {
   const { mirror, update } = await setUp(t)
   const offered = await mirror.release({ version: '1.1.0', root: blocksOf(NEW) })
   const fresh = makeKey()

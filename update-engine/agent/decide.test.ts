@@ -160,7 +160,7 @@ t.test('what boots next', t => {
       '1.2.0',
     ],
     ['none, when TARGET has changed', { waiting, channel: AWAY, settings: { target: '1.1.' } }, undefined],
-    ["Nebraska's refusal is no decision", { waiting, answer: { reason: '', isRefusal: true } }, '1.2.0'],
+    ["Nebraska's refusal is not a decision", { waiting, answer: { reason: '', isRefusal: true } }, '1.2.0'],
     [
       'a look for another version is none either',
       { waiting, request: { ...PERSON, target: 'none' } },

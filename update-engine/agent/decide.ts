@@ -125,7 +125,7 @@ function withWaiting(facts: Facts, waiting: Installed): Step {
   if (facts.revoked.includes(version) && !mayAsk) return withdraw('it is revoked')
   if (settings.isDisabled && !request.isOnDemand) return wish === undefined ? withdraw(DISABLED) : keep()
   const isOwn = wish === 'version'
-  // A request for another version that finds none is no verdict on the one that waits.
+  // A request for another version that finds none is not a verdict on the one that waits.
   const isAside = wishOf(request) === 'version'
   if (mayAsk) return { do: 'ask' }
   const contrary = isOwn || isAside ? undefined : contraryTo(facts, version)

@@ -104,7 +104,7 @@ t.test('a stored channel from the future', async t => {
   )
   const { check, lines } = machineWith(stored)
   t.match(await check(-20, signed(-20)), /^clock: /, 'stays for one that had expired when it was stored')
-  t.equal(await check(2, signed(2)), 'taken', 'gives way to one that was made anew')
+  t.equal(await check(2, signed(2)), 'taken', 'gives way to one that was recreated')
   t.match(
     lines.join('\n'),
     /^the stored channel stable is dated 2028-01-01T00:00:00Z, in the future; \S+ replaces it$/,

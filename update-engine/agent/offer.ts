@@ -8,7 +8,7 @@ import { VERSION } from '../release/version.ts'
 /** `Offer` holds an update server's answer. The server decides the timing, but signed documents decide the content. */
 export type Offer =
   | { version: string; base: string | undefined; isBack?: boolean }
-  /** A refusal is no decision: Nebraska refuses every check of a machine whose update waits for the restart. */
+  /** A refusal is not a decision: Nebraska refuses every check of a machine whose update waits for the restart. */
   | { reason: string; isRefusal?: boolean }
 
 /** Reads the answer to a check. @throws UserError when there is none in it */

@@ -18,7 +18,7 @@ export function encodeTrailer(envelopeBytes: number): Buffer {
   return trailer
 }
 
-/** Length of the document before the trailer. @throws UserError when the file is no extension, or its end is missing */
+/** Length of the document before the trailer. @throws UserError when the file is not an extension, or its end is missing */
 export function decodeTrailer(trailer: Buffer, what: string): number {
   const bytes = trailer.length === TRAILER_BYTES ? trailer.readUInt32LE(MAGIC.length) : 0
   if (trailer.subarray(0, MAGIC.length).equals(MAGIC) && bytes > 0 && bytes <= ENVELOPE_BYTES_MAX)

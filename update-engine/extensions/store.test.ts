@@ -122,7 +122,7 @@ t.test('each version of the system has its own set', async t => {
   t.strictSame(
     usedBy(withSet(faulty, '1.0.0', [{ ...one }, two]), '1.0.0'),
     [one, two],
-    'put in anew, it is tried again',
+    'once reinstalled, it is tried again',
   )
 })
 

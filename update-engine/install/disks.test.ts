@@ -69,7 +69,7 @@ t.test('a disk that cannot be taken is told with the reason', async t => {
   )
 })
 
-t.test('the smallest disk that will do is no stick, no disc, and large enough', async t => {
+t.test('the smallest disk that will do is neither a stick nor a disc, and is large enough', async t => {
   const disks = disksOf(
     device('sda', 'disk', { size: 3 * GIB, rm: true }),
     device('sdb', 'disk', { size: 3 * GIB, fstype: 'iso9660', label: 'ORLOP' }),

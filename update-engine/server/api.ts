@@ -217,7 +217,7 @@ export interface Timeline {
 
 /**
  * `GET /api/v1/stream`, server-sent events with these names: `group` has a `Group`, `machine` a `MachineRow`,
- * `happening` a `Happening`, `channels` a `ChannelList`, `missed` says that the reader was too slow and asks anew.
+ * `happening` a `Happening`, `channels` a `ChannelList`, `missed` says that the reader was too slow and asks again.
  */
 export interface StreamEvents {
   group: Group

@@ -66,7 +66,7 @@ export function utcMinute(time: string): string {
 
 /**
  * Says why a version must not be offered to a group, even in a roll-out that has begun. A channel that merely lacks the
- * version is no such reason: machines with a mirror may have a newer channel than this server.
+ * version is not such a reason: machines with a mirror may have a newer channel than this server.
  */
 export function barOf(stock: Stock, group: string, version: string): string | undefined {
   return partsOf(stock, group)

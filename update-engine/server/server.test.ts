@@ -144,7 +144,7 @@ t.test('why a machine takes no update stands with it, in full', async t => {
   const full = `the boot partition has room for 1 MB; ${'x'.repeat(400)}.`
   await tell(1110, full)
   t.match(await machine(), { state: 'failed', reason: { text: `could not install 1.1.0 (1110): ${full}` } })
-  // The version is set anew, and the machine remembers.
+  // The version is set again, and the machine remembers.
   await api('groups/stable/rollout', { body: { action: 'target', version: '1.1.0' } })
   t.match(await ask('m1'), { check: { status: 'ok' } })
   await tell(1112, 'version 1.1.0 has failed here before (no room)')

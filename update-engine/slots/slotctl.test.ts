@@ -45,7 +45,7 @@ t.test('mark-good refunds the tries of the running slot, in place', async t => {
   t.equal(statSync(vm.block).ino, inode, 'the file did not move')
 })
 
-t.test('mark-good writes an unusable block anew, trusting only this boot', async t => {
+t.test('mark-good rewrites an unusable block, trusting only this boot', async t => {
   const whole = encodeState(slotState('a', GOOD_SLOT, GOOD_SLOT))
   for (const [what, block] of [
     ['zeroes', new Uint8Array(1024)],

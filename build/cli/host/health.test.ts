@@ -103,7 +103,7 @@ t.test('a slow guest is asked once', async t => {
     if (command.startsWith('etcdctl')) bounds.push(timeoutMs)
     return { stdout: HEALTHY, stderr: '', code: 0 }
   }
-  // The echo of a request is no answer.
+  // The echo of a request is not an answer.
   t.equal(await askHealth({ exec, connect: () => new PassThrough() }, 1, PATIENT), HEALTHY)
   t.equal(bounds.length, 1)
   t.ok(bounds[0] > HOUR_MS / 2, 'the question has the time that is left')

@@ -92,7 +92,7 @@ export class Folder {
     return join(this.path, 'keys')
   }
 
-  /** @throws UserError that names a line which is no key */
+  /** @throws UserError that names a line which is not a key */
   get logins(): Login[] {
     return parseLogins(this.#files.get(LOGINS_FILE) ?? '', this.shown(LOGINS_FILE))
   }

@@ -18,7 +18,7 @@ export const LOGINS_AT_ONCE_MAX = 8
 export const NO_MAJORITY = 'etcd has no majority; see docs/production.md, "When the majority is lost"'
 const HEARTBEAT_MS = (SILENCE_S_MAX * 1000) / 6
 
-/** `survey` asks machines how they are, in one round. One that does not answer is no error. */
+/** `survey` asks machines how they are, in one round. One that does not answer is not an error. */
 export async function survey(
   session: Session,
   machines: readonly Machine[] = installed(session.folder.settings),

@@ -37,7 +37,7 @@ export interface RunOptions {
 export interface Shell {
   /** @returns the output of a script that ends well @throws Unreachable, or UserError with the script's last line */
   run(script: Script, options?: RunOptions): Promise<string>
-  /** Closes the connection. The next script logs in anew. */
+  /** Closes the connection. The next script logs in again. */
   hangUp(): Promise<void>
 }
 

@@ -139,7 +139,7 @@ export function nextFixes(
     const old = waiting.find(({ source }) => source === change.source)
     const since = Math.min(old?.since ?? dueAt, nowMs)
     if (old?.to === change.to) return { ...old, since }
-    // The changelog of a release that is on its way is no part of these changes.
+    // The changelog of a release that is on its way is not part of these changes.
     const before = old?.to === change.from ? old : undefined
     const cves = [...change.cves, ...(before?.cves ?? [])].slice(0, CVES_MAX)
     const cveCount = change.cveCount + (before?.cveCount ?? 0)

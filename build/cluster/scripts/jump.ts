@@ -40,7 +40,7 @@ function wayBack(minutes: number): Record<string, string> {
   }
 }
 
-/** The folder is made anew, since anybody may make one of that name in /var/tmp. */
+/** The folder is recreated, since anybody may make one of that name in /var/tmp. */
 export const CLEAR_JUMP: Script = script(
   'making room',
   sh`rm -rf ${JUMP_FOLDER}\nmkdir -m 700 ${JUMP_FOLDER}`,

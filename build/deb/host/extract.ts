@@ -141,7 +141,7 @@ function parseFields(text: string): Record<string, string> {
 }
 
 function parseConffiles(text: string): string[] {
-  // A line may start with a flag: `remove-on-upgrade /etc/old`, which is no file of this version.
+  // A line may start with a flag: `remove-on-upgrade /etc/old`, which is not a file of this version.
   return text
     .split('\n')
     .filter(line => line.startsWith('/'))

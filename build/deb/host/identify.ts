@@ -50,7 +50,7 @@ export async function admitsKey(signedBy: string, keys: readonly Key[]): Promise
   const lists = signedBy.includes('-----BEGIN PGP')
     ? [fingerprints(Buffer.from(signedBy))]
     : signedBy.split(/[\s,]+/).map(read)
-  // A key that cannot be read is no use to apt either.
+  // A key that cannot be read is useless to apt either.
   const named = await Promise.all(lists.map(list => list.catch(() => [])))
   return named.flat().some(fingerprint => trusted.has(fingerprint))
 }

@@ -328,7 +328,7 @@ t.test('nobody listens', async t => {
   await t.rejects(makeLock(context), { name: 'UserError', message: /cannot fetch http.*ECONNREFUSED/ })
 })
 
-t.test('a file that is no key', async t => {
+t.test('a file that is not a key', async t => {
   await t.rejects(
     readTrustedKeys([{ name: 'image/keys/x.asc', text: 'hello' }]),
     /image\/keys\/x.asc: invalid armoured/,

@@ -37,7 +37,7 @@ import { deedsOf } from '../scripts.ts'
 import { accountsOf } from './accounts.ts'
 import { composeExtension, releasePath } from './compose.ts'
 
-/** A larger file is no script or configuration. */
+/** A larger file is not a script or configuration. */
 const SUPPLIED_BYTES_MAX = 64 * 1024
 
 export interface ExtensionSources {

@@ -53,7 +53,7 @@ export interface NodeRefresh {
 /**
  * Takes the newest security release of the major line in use, if it is above the Node in use, is signed by a key in
  * image/keys/node, and runs here. Its tarball is then in the cache. A failure is returned as `trouble`, because
- * Debian's fixes must go out all the same. With `ORLOP_NODE_MIRROR=off` nothing is asked, and that is no trouble.
+ * Debian's fixes must go out all the same. With `ORLOP_NODE_MIRROR=off` nothing is asked, and that is not a problem.
  *
  * @throws the reason of the signal
  */

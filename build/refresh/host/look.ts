@@ -71,7 +71,7 @@ const CHANGELOG = /^usr\/share\/doc\/[^/]+\/changelog(\.Debian)?\.gz$/
 const CHANGELOG_BYTES_MAX = 64 << 20
 
 /**
- * `lookForFixes` resolves the packages in use anew, and takes Node's newest fix. It writes only to the cache.
+ * `lookForFixes` resolves the packages in use again, and takes Node's newest fix. It writes only to the cache.
  *
  * @throws UserError for a mirror that fails or cannot be verified, and for a version that goes down
  */

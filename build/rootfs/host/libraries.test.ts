@@ -25,7 +25,7 @@ t.test('an ELF file tells its name, needs, loader and run path', async t => {
   t.strictSame({ interpreter, needed }, { interpreter: '/lib64/ld.so', needed: [] })
 })
 
-t.test('what is no ELF file is told from a broken one', async t => {
+t.test('what is not an ELF file is told from a broken one', async t => {
   t.equal(readElf(reader(Buffer.from('#!/bin/sh\n'))), undefined)
   t.equal(readElf(reader(Buffer.alloc(0))), undefined)
   const good = makeElf({ soname: 'x' })

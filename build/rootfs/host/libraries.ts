@@ -73,7 +73,7 @@ export function libraryCache(tree: Tree, elfs: Map<string, Elf>): Uint8Array {
       const elf = elfs.get(tree.resolve(child.path).path)
       if (elf === undefined || elf.bits !== 64 || elf.machine !== elfMachine) continue
       const soname = elf.soname ?? name
-      // a development link (libx.so → libx.so.1) is no name that programs ask for
+      // a development link (libx.so → libx.so.1) is not a name that programs ask for
       if (name !== soname) continue
       if (!libraries.has(soname))
         libraries.set(soname, { name: soname, path: `/${folder}/${name}`, flags: libraryFlags })

@@ -92,7 +92,7 @@ function readPresets(tree: Tree): Preset[] {
   return [...files.keys()].sort().flatMap(name => files.get(name)!)
 }
 
-/** Unit files by name with their paths; links (aliases and masks) are no files to enable. */
+/** Unit files by name with their paths; links (aliases and masks) are not files to enable. */
 function unitFiles(tree: Tree): Map<string, string> {
   const units = new Map<string, string>()
   const hidden = new Set<string>()

@@ -105,7 +105,7 @@ t.test('input and output', async t => {
   await t.rejects(
     tools.run('copy', [], { input: broken }),
     { message: 'the source broke' },
-    'half an input is no success',
+    'half an input is not a success',
   )
   await t.rejects(tools.run('fail', [], { input: Buffer.alloc(1_000_000) }), { message: /status 7: first/ })
 })

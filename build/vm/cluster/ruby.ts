@@ -16,7 +16,7 @@ const GAP = /(?:^=begin\b[\s\S]*?^=end\b[^\n]*|^__END__$[\s\S]*|\s|#[^\n]*|\\\n)
 const DEPTH_MAX = 16
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', s: ' ' }
 
-/** A value that is no literal: it is refused where it is needed. */
+/** A value that is not a literal: it is refused where it is needed. */
 export class Expression {}
 
 /**

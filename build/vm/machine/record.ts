@@ -56,7 +56,7 @@ export function formatRecord(record: MachineRecord): string {
 
 /**
  * @param path for messages
- * @throws UserError when the text is no record
+ * @throws UserError when the text is not a record
  */
 export function parseRecord(text: string, path: string): MachineRecord {
   const bad = (what: string) =>

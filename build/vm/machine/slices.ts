@@ -14,7 +14,7 @@ const STEPS = [
   `echo NO_WAKEUP_PREEMPTION > ${SCHEDULER}/features`,
 ]
 
-// Only this unit sees debugfs. A kernel under Secure Boot refuses the settings, which is no failure of the boot.
+// Only this unit sees debugfs. A kernel under Secure Boot refuses the settings, which is not a failure of the boot.
 const CREDENTIALS = {
   [`systemd.extra-unit.${UNIT}`]: `[Unit]
 Description=Give processes longer turns on an emulated processor

@@ -34,7 +34,7 @@ t.test('messages of QEMU', async t => {
   t.strictSame(stop, { kind: 'event', name: 'STOP', data: {}, timeMs: 1000 })
 })
 
-t.test('what is no message is refused', async t => {
+t.test('what is not a message is refused', async t => {
   for (const line of [
     'login:',
     '[]',

@@ -19,7 +19,7 @@ export function encodeCommand(name: string, args: Record<string, unknown> | unde
 /**
  * Reads one line of QEMU.
  *
- * @throws Error naming what is wrong with a line that is no message
+ * @throws Error naming what is wrong with a line that is not a message
  */
 export function decodeMessage(line: string): QmpMessage {
   let value: unknown

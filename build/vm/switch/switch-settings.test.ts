@@ -19,7 +19,7 @@ t.test('settings go through their file', async t => {
   t.strictSame(parseSettings(formatSettings(GOOD)), GOOD)
 })
 
-t.test('what is no settings is refused by name', async t => {
+t.test('invalid settings are refused by name', async t => {
   const cases: [object, string][] = [
     [{ version: 2 }, 'version is 2, must be 1'],
     [{ address: '1.2.3' }, 'invalid address "1.2.3", must be like \'172.17.8.101\''],

@@ -136,7 +136,7 @@ t.test('a new URL hears of what is open, and a muted one of what is left', async
   ])
 })
 
-t.test('the state is bounded, and a damaged one starts anew', async t => {
+t.test('the state is bounded, and a damaged one starts over', async t => {
   const long = 'ü'.repeat(5000)
   const hooks = ['1', '2', '3', '4', '5']
   let state = NO_STATE

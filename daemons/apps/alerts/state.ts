@@ -60,7 +60,7 @@ export function encodeState(state: State): string {
   return JSON.stringify({ format: FORMAT, ...state })
 }
 
-/** `decodeState` starts anew after a value that is damaged or of a newer release. Open troubles are then told again. */
+/** `decodeState` starts over after a value that is damaged or of a newer release. Open troubles are then told again. */
 export function decodeState(text: string): State {
   try {
     const { format, ...state } = JSON.parse(text) as State & { format: unknown }

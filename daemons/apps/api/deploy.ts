@@ -67,7 +67,7 @@ export function readDeploy(name: string, value: unknown): DeployBody {
   return value as DeployBody
 }
 
-/** `plan` says what a deploy would do. It pulls each image whose digest is not known, or is to be looked up anew. */
+/** `plan` says what a deploy would do. It pulls each image whose digest is not known, or is to be looked up again. */
 export async function plan(request: DeployBody, planning: Planning): Promise<PlanBody> {
   const before = await clusterOf(request, planning)
   const { isRefused, needsProxy, arch = DEFAULT_ARCH } = outline(request, before)

@@ -34,7 +34,7 @@ t.test('failures wait longer and longer, and keep the certificate', async t => {
   t.equal(pauseOf(5, 49), 60 * MINUTE_MS, "50 hosts that fail share the account's orders")
 })
 
-t.test('a deploy asks anew, as often as the authority allows', async t => {
+t.test('a deploy asks again, as often as the authority allows', async t => {
   let order = NO_ORDER
   const minutes = []
   for (let minute = 0; minute < 40; minute++) {

@@ -69,7 +69,7 @@ export class Lease {
       this.#heldUntil = askedAt + ttlSeconds * 1000
       this.answeredAt = askedAt
     }
-    // The store reports an etcd that is away, and a race for the lease is no trouble. Other refusals are told once.
+    // The store reports an etcd that is away, and a race for the lease is not a problem. Other refusals are told once.
     await within(this.#clock, renewMs, take, signal).catch(error => {
       this.failure = error
       const raced: readonly number[] = [

@@ -103,7 +103,7 @@ export class LogReader {
 
   async *#linesOf({ units, from, last }: Span): AsyncGenerator<LogRecord> {
     for await (const entry of this.#entries({ from }, units)) {
-      // The last entry may have been deleted since. Either sign alone misleads: clocks and sequences can start anew.
+      // The last entry may have been deleted since. Either sign alone misleads: clocks and sequences can start over.
       if (entry.realtime >= last.realtime && entry.seqnum > last.seqnum) return
       const line = lineOf(entry, this.#app, this.#query)
       if (line !== undefined && units.includes(line.unit)) yield line

@@ -53,14 +53,17 @@ t.test('a new daemon goes on counting, and does not believe in the old container
   t.equal(after('start die:4 start', fresh), '2 4')
 })
 
-t.test('a container that has outlived a break in the events is known again, and is no restart', async t => {
-  const history = new History()
-  history.start(UNIT, 'a')
-  history.interrupt()
-  t.equal(history.reports.get(UNIT).container, '')
-  history.start(UNIT, 'a')
-  t.strictSame(history.reports.get(UNIT), { container: 'a', restarts: 0 })
-})
+t.test(
+  'a container that has outlived a break in the events is known again, and is not a restart',
+  async t => {
+    const history = new History()
+    history.start(UNIT, 'a')
+    history.interrupt()
+    t.equal(history.reports.get(UNIT).container, '')
+    history.start(UNIT, 'a')
+    t.strictSame(history.reports.get(UNIT), { container: 'a', restarts: 0 })
+  },
+)
 
 t.test('the memory changes in steps', async t => {
   const history = new History()

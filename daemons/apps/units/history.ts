@@ -35,7 +35,7 @@ export class History {
     if (action === 'start') this.start(unit, container)
     const [run, report] = [this.#runs.get(unit), this.reports.get(unit)]
     if (run?.container !== container || report === undefined) return
-    // `docker stop` begins with the stop signal. A reload is no stop, and SIGKILL alone is a crash.
+    // `docker stop` begins with the stop signal. A reload is not a stop, and SIGKILL alone is a crash.
     if (action === 'kill' && number !== SIGHUP && number !== SIGKILL) run.isStopping = true
     if (action === 'oom') run.outOfMemoryAt = at
     if (action === 'die') {

@@ -129,7 +129,7 @@ t.test('what cannot be is refused in words', t => {
   t.end()
 })
 
-t.test('lines that are no accounts stay where they are', t => {
+t.test('lines that are not accounts stay where they are', t => {
   const odd = { ...BASE, passwd: `# by hand\n${BASE.passwd}+nis\n` }
   const texts = after(accounts => accounts.applyUser(user({ name: 'x' })), odd)
   t.equal(texts.passwd, `${odd.passwd}x:x:1000:1000::/home/x:/bin/bash\n`)

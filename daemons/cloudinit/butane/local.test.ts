@@ -118,7 +118,7 @@ t.test('what is not there, or not allowed', t => {
   t.end()
 })
 
-t.test('what is no map does no harm', t => {
+t.test('what is not a map does no harm', t => {
   for (const text of [
     'storage: []',
     'storage: {files: x, trees: 3}',

@@ -11,7 +11,7 @@ export function keyLine(text: string): string {
     .trim()
 }
 
-/** `keyProblem` says why a line is no public key that sshd takes; undefined when it is one. */
+/** `keyProblem` says why a line is not a public key that sshd takes; undefined when it is one. */
 export function keyProblem(line: string): string | undefined {
   const [, type, base64] = LINE.exec(line) ?? []
   if (type === undefined || base64 === undefined) return 'is not an SSH public key'

@@ -33,7 +33,7 @@ const DEFAULT =
 const BASE64 = /^[A-Za-z0-9+/]{16}[A-Za-z0-9+/]*={0,2}$/
 
 /**
- * Names the cause for a text that is no configuration.
+ * Names the cause for a text that is not a configuration.
  *
  * @param hasKeys whether it has keys of a cloud-config
  */

@@ -76,7 +76,7 @@ t.test('a key stands once', t => {
   t.end()
 })
 
-t.test('what is no JSON is told with its place', t => {
+t.test('what is not JSON is told with its place', t => {
   const cases: [string, string][] = [
     ['', '1:1: error: invalid JSON: is empty: an object in braces is wanted'],
     [' \n ', '2:2: error: invalid JSON: is empty: an object in braces is wanted'],

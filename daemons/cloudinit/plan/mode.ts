@@ -23,7 +23,7 @@ export function modeOfDecimal(digits: string): string | undefined {
   return mode === undefined ? undefined : `0${mode}`
 }
 
-/** The bits of `permissions` of a cloud-config, in any of its spellings; undefined when it is no mode. */
+/** The bits of `permissions` of a cloud-config, in any of its spellings; undefined when it is not a mode. */
 export function permissionBits(text: string): number | undefined {
   const digits = OCTAL.exec(modeOfDecimal(text) ?? text)?.[1]
   return digits === undefined ? undefined : Number.parseInt(digits, 8)

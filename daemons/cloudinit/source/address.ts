@@ -34,7 +34,7 @@ export function prefixBits(text: string): number | undefined {
   return Number(bits) <= (family === 4 ? 32 : 128) ? Number(bits) : undefined
 }
 
-/** The bits of a netmask, written as an address of IPv4 or as their number; undefined when it is no netmask. */
+/** The bits of a netmask, written as an address of IPv4 or as their number; undefined when it is not a netmask. */
 export function netmaskBits(text: string, family: 4 | 6): number | undefined {
   if (/^\d{1,3}$/.test(text)) return Number(text) <= (family === 4 ? 32 : 128) ? Number(text) : undefined
   if (family === 6 || !IPV4.test(text)) return undefined

@@ -142,7 +142,7 @@ t.test('OVF environments', t => {
   ]
   for (const text of texts(pieces)) check(t, text, () => parseOvfEnvironment(text))
   const long = `<a ${ns}>${'<b c="d">x</b>'.repeat(50_000)}</a>`
-  t.strictSame([...parseOvfEnvironment(long)], [], 'a long one is no trouble')
+  t.strictSame([...parseOvfEnvironment(long)], [], 'a long one is not a problem')
   t.end()
 })
 

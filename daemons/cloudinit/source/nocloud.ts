@@ -26,7 +26,7 @@ const KEYS_MAX = 1000
  * Reads `meta-data`, which is YAML or JSON. Its `instance-id` is not used: the drive is applied at every boot, and
  * Proxmox changes the id with each change of a setting.
  *
- * @throws UserError if it is no YAML, or no map
+ * @throws UserError if it is not YAML, or not a map
  */
 export function parseNoCloudMetadata(text: string, warn: Warn = () => undefined): NoCloudMetadata {
   const { value, findings } = readDocument(text)

@@ -54,7 +54,7 @@ export class DiscoveryService {
   /** Set before the server listens. */
   #tokens!: Tokens
 
-  /** @throws UserError for a proxy that is no address */
+  /** @throws UserError for a proxy that is not an address */
   constructor(settings: Settings, log: (line: string) => void) {
     this.#settings = settings
     this.#log = log

@@ -23,7 +23,7 @@ t.test('published vectors', t => {
   t.end()
 })
 
-t.test('what is no hash, and what is another', t => {
+t.test('what is not a hash, and what is another', t => {
   const [, one] = VECTORS[0]!
   for (const bad of ['', 'secret', one.slice(0, -1), one.replace('$06$', '$03$'), one.replace('$2a$', '$1$')])
     t.equal(readHash(bad), undefined, bad)

@@ -7,7 +7,7 @@ const FIELD_MAX = 6
 
 /**
  * A `Message` reads a protobuf message by the numbers of its fields. The original's stored leases, users and roles are
- * no part of the API, so they have no generated code. An absent field is 0 or empty, and an unknown one is ignored.
+ * not part of the API, so they have no generated code. An absent field is 0 or empty, and an unknown one is ignored.
  *
  * All methods throw a `UserError`, with the reason alone, for bytes that are damaged.
  */

@@ -118,7 +118,7 @@ export function forgottenMembers(): Operation {
   return { type: 'delete', path: MEMBERS, dir: true, recursive: true }
 }
 
-/** `forgottenRemovals` frees the ids of removed members, for a cluster that is founded anew. */
+/** `forgottenRemovals` frees the ids of removed members, for a cluster that is founded again. */
 export function forgottenRemovals(): Operation {
   return { type: 'delete', path: REMOVED, dir: true, recursive: true }
 }

@@ -75,7 +75,7 @@ export class Stalls {
 
   /**
    * Leader: the cluster would do better with another leader. That needs a majority of other voters with working
-   * disks, because they must elect one alone. Equally slow disks are no reason.
+   * disks, because they must elect one alone. Equally slow disks are not a reason.
    */
   get shouldHandOver(): boolean {
     const timeout = this.#electionTicks
@@ -118,7 +118,7 @@ export class Stalls {
     this.#callTicks = callTicks
     this.#saving.tick(this.durable, this.given)
     this.#committing.tick(committedIndex, lastIndex)
-    // The wait for a leader is no stall: the member would be unhealthy just after it has said that it is ready.
+    // The wait for a leader is not a stall: the member would be unhealthy just after it has said that it is ready.
     this.#applying.tick(appliedIndex, leader === '' ? appliedIndex : lastIndex)
     this.#trailing.tick(stableIndex, committedIndex)
     const fadedTicks = this.#commitTicks * (this.#trailing.ticks > 0 ? 1 : FADING)

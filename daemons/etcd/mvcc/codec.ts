@@ -34,7 +34,7 @@ export function encodeStoreChange(change: Change, headroom = 0): Buffer {
 /**
  * `decodeStoreChange` reads the change that fills `bytes` from `at` on. Its values share their memory with `bytes`.
  *
- * @throws UserError for bytes that are no change of this version
+ * @throws UserError for bytes that are not a change of this version
  */
 export function decodeStoreChange(bytes: Uint8Array, at = 0): Change {
   const reader: FieldReader = new FieldReader(bytes, at, 'a v3 change in the log')

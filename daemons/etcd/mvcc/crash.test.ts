@@ -127,5 +127,5 @@ t.test('a crash at any step of a start can be followed by another start', async 
   }
   second.open(manifest)
   t.ok(calls.has('truncate') && calls.has('remove'), 'the start had a tail to cut and files to remove')
-  t.strictSame(second.notes, [], 'a hint of the longer segment is no damage')
+  t.strictSame(second.notes, [], 'a hint of the longer segment is not damage')
 })

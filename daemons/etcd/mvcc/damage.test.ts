@@ -71,7 +71,7 @@ t.test('a segment that is short, missing or another one, and a manifest of a lat
   t.throws(() => new Rig(disk).open(manifest), /seg is missing; /)
 })
 
-t.test('a damaged hint is reported and made anew', async t => {
+t.test('a damaged hint is reported and recreated', async t => {
   const { rig, disk, manifest, hint } = stored()
   const whole = disk.get(hint)!
   for (const bytes of [flipped(whole, 3), flipped(whole, 60), whole.subarray(0, 9)]) {

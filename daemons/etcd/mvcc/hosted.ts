@@ -36,7 +36,7 @@ export interface StoreHost {
  * 4. For a snapshot: `freeze` at the applied index, `sync`, then store `manifest`. Release the previous `Frozen` only
  *    when a restart can no longer choose its snapshot, and the new one if its snapshot was not stored.
  * 5. Take a snapshot when `wantsSnapshot`, even if nothing was applied since the last one.
- * 6. Follow leases by the changes that `apply` accepts (grant, revoke, checkpoint). Read `leases` anew after `open`
+ * 6. Follow leases by the changes that `apply` accepts (grant, revoke, checkpoint). Read `leases` again after `open`
  *    and `install`.
  * 7. Enforce alarms, quota and permissions before `apply`. The store only keeps the table of alarms.
  */

@@ -14,7 +14,7 @@ type ResultOf<R extends { type: string }> = Extract<
   { type: R['type'] extends KvResult['type'] | 'alarm' ? R['type'] : 'done' }
 >
 
-/** `withSender` runs `act` for the sender of a call, or ends the call if its token is no good. */
+/** `withSender` runs `act` for the sender of a call, or ends the call if its token is invalid. */
 export function withSender(context: RpcContext, call: Call, act: (who: Who) => void): void {
   context.identify(call, who => {
     if (who instanceof Status) call.end(who)

@@ -125,7 +125,7 @@ t.test('an expiry moves to the clock of the leader', t => {
   const zero = encodeCommand(1, 1, ttl(5), 10)
   t.equal(retimeCommand(zero, 5), zero, 'and does not come to mean that nothing expires')
   const broken = copy.subarray(0, copy.length - 1)
-  t.equal(retimeCommand(broken, 1_800_000_030_000), broken, 'what is no command is left for all to refuse')
+  t.equal(retimeCommand(broken, 1_800_000_030_000), broken, 'what is not a command is left for all to refuse')
   t.equal(retimeCommand(Buffer.alloc(0), 1).length, 0)
   const lone = encodeCommand(1, 1, {
     type: 'set',

@@ -230,7 +230,7 @@ t.test('forms', t => {
   t.end()
 })
 
-t.test('bytes that are no UTF-8 become one replacement each', t => {
+t.test('bytes that are not UTF-8 become one replacement each', t => {
   const cases: [hex: string, text: string][] = [
     ['61c3a962', 'aéb'],
     ['efbfbd', '\ufffd'],

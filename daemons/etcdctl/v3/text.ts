@@ -9,7 +9,7 @@ export function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex').replaceAll(/../g, '\\x$&')
 }
 
-/** `quoteBytes` is Go's `%q`, which keeps bytes that are no UTF-8 as escapes. */
+/** `quoteBytes` is Go's `%q`, which keeps bytes that are not UTF-8 as escapes. */
 export function quoteBytes(bytes: Uint8Array): string {
   if (isUtf8(bytes)) return quote(textOf(bytes))
   let text = ''

@@ -66,7 +66,7 @@ const STALE_MS_MAX = 60_000
  * The agent acts only on a fresh copy of the registry, and only while its machine is a member of the cluster. While the
  * store is unreachable it does nothing, and units keep running. A machine that was cut off or suspended may have lost
  * its units to others, and the second of two machines with one ID has none. Both wait until the store accepts their
- * heartbeat. A wiped store, recognized by the missing directory of jobs, is no reason to stop anything.
+ * heartbeat. A wiped store, recognized by the missing directory of jobs, is not a reason to stop anything.
  */
 export class Agent {
   readonly #options: AgentOptions

@@ -21,7 +21,7 @@ t.test('a text that failed is tried again later and later, another one at once',
   t.ok(troubles.mayTry('u', 'one', 'restart'), 'nor has a restart that somebody asks for now')
   t.match(troubles.entries(), [{ name: 'u', hash: 'one' }], 'and what is told is told of the one that has')
   troubles.add('u', 'it fails too', 'two')
-  t.equal(troubles.nextMs(1_000_000), 1_000, 'it begins anew')
+  t.equal(troubles.nextMs(1_000_000), 1_000, 'it starts over')
   t.equal(troubles.message('u'), 'it fails too')
   troubles.keepOnly(new Set(['other']))
   t.strictSame(troubles.entries(), [])

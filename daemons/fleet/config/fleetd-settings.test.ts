@@ -99,7 +99,7 @@ disable_engine=true
   t.strictSame(read('[fleet]\npublic_ip=10.0.0.9\n').warnings, [
     `${FILE}: line 2: public_ip is ignored: settings must come before any section, not in [fleet]`,
   ])
-  t.equal(read('etcd_password=a#b;c').settings.etcdPassword, 'a#b;c', 'within a word they are no comment')
+  t.equal(read('etcd_password=a#b;c').settings.etcdPassword, 'a#b;c', 'within a word they are not a comment')
   t.equal(read('etcd_password="a # b"').settings.etcdPassword, 'a # b')
   t.end()
 })

@@ -33,7 +33,7 @@ export interface MirrorOptions {
  * that did not change.
  *
  * `isFresh` is true from a listing until the store fails to answer. While it is false, the copy may be stale: it can be
- * displayed, but is no reason to stop anything.
+ * displayed, but is not a reason to stop anything.
  */
 export class Mirror {
   readonly tree: Subtree

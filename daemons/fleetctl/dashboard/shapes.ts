@@ -11,7 +11,7 @@ import type { Usage } from '#lib/apps/machines.ts'
 import type { Dot, Trouble as Keyed, Level, UnitRow } from '#lib/troubles/shapes.ts'
 
 export type { Dot, Level, UnitRow }
-/** A lost connection is no trouble of the cluster, and has no key. */
+/** A lost connection is not a trouble of the cluster, and has no key. */
 export type Trouble = Omit<Keyed, 'key'> & { key?: string }
 
 export const TOKEN_HEADER = 'x-dashboard-token'

@@ -44,7 +44,7 @@ async function play(
   t.strictSame(
     [status, asked, (now - endMs) / 1000],
     [reply.status, played.asked, played.seconds],
-    'a stream is no other',
+    'a stream is treated the same',
   )
   t.equal(unread, 1, 'what is not handed on is read to its end')
   return played

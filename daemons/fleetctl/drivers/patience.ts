@@ -2,7 +2,7 @@ import type { ApiReply, ApiStream, ApiTransport, Io } from '../io.ts'
 
 export interface Patience {
   io: Pick<Io, 'now' | 'sleep'>
-  /** The user's timeout for one request; 0 is no limit. */
+  /** The user's timeout for one request; 0 means no limit. */
   timeoutMs: number
 }
 

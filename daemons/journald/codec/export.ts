@@ -12,7 +12,7 @@ const SIZE_BYTES = 8
 
 /**
  * Fields in the form that the export format and journald's native protocol share: `NAME=value` on a line, or, for a
- * value that has a line end or is no text, the name on a line and then its size and its bytes.
+ * value that has a line end or is not text, the name on a line and then its size and its bytes.
  *
  * In the export format an empty line ends the entry; the native protocol has none, its datagram ends it.
  *
@@ -48,7 +48,7 @@ export class ExportParser {
    * Takes bytes.
    *
    * @returns entries that are complete now
-   * @throws JournalError when that is no export format
+   * @throws JournalError when that is not in the export format
    */
   push(bytes: Uint8Array): { name: string; value: Buffer }[][] {
     let buffer = Buffer.concat([this.#rest, bytes])

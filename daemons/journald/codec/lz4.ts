@@ -7,7 +7,7 @@ const MATCH_MIN = 4
  * Decodes a block of LZ4 (without a frame).
  *
  * @param size of the result, which must be met exactly
- * @throws JournalError for anything that is no such block
+ * @throws JournalError for anything that is not such a block
  */
 export function decodeLz4(block: Uint8Array, size: number): Buffer {
   const result = Buffer.allocUnsafe(size)

@@ -153,6 +153,6 @@ t.test('text', t => {
   const strip = (text: string): string => stripTerminal(Buffer.from(text)).toString()
   t.equal(strip('\u001b[1;31mred\u001b[0m\t.\r\n'), 'red        .\n')
   t.equal(strip('\u001b]8;;x\u0007link\u001b]8;;\u001b\\'), 'link')
-  t.equal(strip('\u001b[2K \u001b\t'), '\u001b[2K \u001b\t', 'what moves the cursor is no colour')
+  t.equal(strip('\u001b[2K \u001b\t'), '\u001b[2K \u001b\t', 'what moves the cursor is not a colour')
   t.end()
 })

@@ -19,7 +19,7 @@ async function all(journal: Journal, options?: ReadOptions): Promise<JournalEntr
   return entries
 }
 
-t.test('a folder with machines, and what is no journal in it', async t => {
+t.test('a folder with machines, and what is not a journal in it', async t => {
   await writeFile(join(machine, 'text.journal'), 'no journal')
   await writeFile(join(machine, 'just-made.journal'), '')
   await writeFile(join(machine, 'notes.txt'), 'not looked at')

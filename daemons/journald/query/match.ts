@@ -12,7 +12,7 @@ export function isFieldName(name: string): boolean {
 /**
  * One term: the field has the value, among others perhaps.
  *
- * @throws RangeError when that is no name of a field
+ * @throws RangeError when that is not a field name
  */
 export function term(name: string, value: string | Uint8Array): Match {
   if (!isFieldName(name)) throw new RangeError(`Cannot match ${JSON.stringify(name)}: invalid field name`)

@@ -68,7 +68,7 @@ export class JournalFile {
   /**
    * Opens a file, and takes ownership of its source.
    *
-   * @throws JournalError when it is no journal that is known here
+   * @throws JournalError when it is not a journal that is known here
    */
   static async open(path: string, source: ByteSource): Promise<JournalFile> {
     const file = new JournalFile(path, source, parseHeader(await source.readFresh(0, HEADER_BYTES)))

@@ -44,7 +44,7 @@ export function instanceOf(unit: string): Instance | undefined {
   return { app, service, since: Number(since), index: Number(index) }
 }
 
-/** `unitOfContainer` reverses `containerName`, and returns undefined for a container that is no instance. */
+/** `unitOfContainer` reverses `containerName`, and returns undefined for a container that is not an instance. */
 export function unitOfContainer(name: string): string | undefined {
   const unit = `${name.replace(/\.(\d+)$/, '@$1')}.service`
   return instanceOf(unit) && unit
@@ -60,7 +60,7 @@ export function filesFolder({ app, service, since }: Omit<Instance, 'index'>): s
   return `/run/apps/${app}/files/${service}.r${since}`
 }
 
-/** `dataFolder` returns where the home keeps the data of an app that is no volume. */
+/** `dataFolder` returns where the home keeps the data of an app that is not a volume. */
 export function dataFolder(app: string): string {
   return `/var/lib/apps/${app}`
 }

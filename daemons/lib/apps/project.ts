@@ -23,7 +23,7 @@ export interface Source {
   entries?: Entry[]
   /** Why it cannot be sent, such as a link that leaves it. */
   problem?: string
-  /** Absent if the client is no Linux, where containers do not see the owners of its files. */
+  /** Absent if the client is not Linux, where containers do not see the owners of its files. */
   ownership?: Ownership
 }
 

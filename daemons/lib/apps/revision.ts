@@ -93,7 +93,7 @@ export interface Service {
   files: SentMount[]
   /** The `keyOf` of each datum that it mounts. */
   data: string[]
-  /** Volumes that are no data, which any machine makes when it needs them: NFS, CIFS, tmpfs, and a global service's. */
+  /** Volumes that are not data, which any machine makes when it needs them: NFS, CIFS, tmpfs, and a global service's. */
   volumes: Volume[]
 }
 

@@ -42,7 +42,7 @@ export type Line<T> = { progress: string } | { result: T } | { error: { code: nu
 export interface DeployBody {
   project: Project
   choices: ChoiceChanges
-  /** Looks tags up anew. */
+  /** Resolves tags again. */
   pull: boolean
   /** A machine's name, ID or the start of its ID. */
   home?: string

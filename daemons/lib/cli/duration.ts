@@ -14,7 +14,7 @@ const PART = /^(\d+\.?\d*|\.\d+)(ns|us|µs|μs|ms|s|m|h)/
 /**
  * Reads a duration as Go's flags take it: `2s`, `1h30m`, `1.5s`, `-3ms`, `0`.
  *
- * @returns milliseconds, or undefined when it is no duration
+ * @returns milliseconds, or undefined when it is not a duration
  */
 export function parseDuration(text: string): number | undefined {
   const negative = text.startsWith('-')

@@ -165,7 +165,7 @@ export function parseFlags(
 }
 
 /**
- * Moves declared flags before the other words, so that they may come after them too. A word like `-5` that is no
+ * Moves declared flags before the other words, so that they may come after them too. A word like `-5` that is not a
  * declared flag stays among the others, and so does everything after the first `--`.
  *
  * @param separator what becomes of that `--`: with `first` it is moved before the words, where it ends the flags and
@@ -224,7 +224,7 @@ function parseInteger(type: 'int' | 'uint', name: string, text: string): number 
   if (!INTEGER.test(text) || (type === 'uint' && /^[+-]/.test(text))) throw invalid(name, text, 'parse error')
   const digits = text.replace(/^[+-]/, '')
   const value = Number(/^0[0-7]+$/.test(digits) ? `0o${digits}` : digits)
-  // The original takes 64 bits; a number that is no safe integer here would be rounded silently.
+  // The original takes 64 bits; a number that is not a safe integer here would be rounded silently.
   if (!Number.isSafeInteger(value)) throw invalid(name, text, 'value out of range')
   return text.startsWith('-') ? -value : value
 }

@@ -3,7 +3,7 @@ import { quote } from './quote.ts'
 
 export interface GnuLine {
   flags: Flags
-  /** The words that are no flags, without `--`. */
+  /** The words that are not flags, without `--`. */
   words: string[]
   /** The number of `words` before `--`; undefined without one. */
   dashAt: number | undefined

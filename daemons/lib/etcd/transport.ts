@@ -16,7 +16,7 @@ export interface TlsFiles {
 export interface SendOptions {
   /** Aborts the request. The promise rejects with the signal's reason. */
   signal: AbortSignal
-  /** Time until the status line has come; 0 is no limit. */
+  /** Time until the status line has come; 0 means no limit. */
   headerTimeoutMs: number
   /** Value of the Authorization header, or undefined. */
   authorization: string | undefined

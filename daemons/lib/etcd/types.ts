@@ -51,9 +51,9 @@ export interface User {
 export interface WriteOptions {
   /** TTL in whole seconds; absent or 0 lives for ever. */
   ttlSeconds?: number
-  /** Only when the value is this; `''` is no condition. */
+  /** Only when the value is this; `''` means no condition. */
   prevValue?: string
-  /** Only when the modified index is this; 0 is no condition. */
+  /** Only when the modified index is this; 0 means no condition. */
   prevIndex?: number
   prevExist?: boolean
   dir?: boolean

@@ -21,7 +21,7 @@ export interface FixesTrouble {
   since: number
 }
 
-/** `lacks` tells whether a machine's version is below a release. One that is no version counts as below. */
+/** `lacks` tells whether a machine's version is below a release. One that is not a version counts as below. */
 export function lacks(version: string, release: string): boolean {
   return !VERSION.test(version) || compareVersions(version, release) < 0
 }

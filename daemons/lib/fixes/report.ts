@@ -14,7 +14,7 @@ export interface Fix {
   from: string
   /** `''` for a package that the image loses. */
   to: string
-  /** The first of the CVEs that its changelog names, which is no proof that they are fixed. The kernel's are only counted. */
+  /** The first of the CVEs that its changelog names, which is not proof that they are fixed. The kernel's are only counted. */
   cves: string[]
   cveCount: number
   /** When the builder first saw it, or would have if it had been able to look. */

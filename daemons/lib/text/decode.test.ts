@@ -32,7 +32,7 @@ t.test('the same text, however it was saved', t => {
   t.end()
 })
 
-t.test('what is no text is told by its line', t => {
+t.test('what is not text is told by its line', t => {
   const cases: [string, Uint8Array, number, number, RegExp][] = [
     [
       'Latin-1',

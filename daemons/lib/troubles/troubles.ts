@@ -59,7 +59,7 @@ export function unseenOf(seen: Seen, now: number): string[] {
       .map(({ id }) => `machine ${id}`),
     ...[...unsettled, ...unreadable].map(({ name }) => `app ${name}`),
     ...unseenWarnings(seen, now),
-    // Another appd counts the lock's hour anew.
+    // Another appd counts the lock's hour from the start.
     ...(seen.listing?.lockHolders ?? []).map(id => `lock ${id}`),
   ]
 }

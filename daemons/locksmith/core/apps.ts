@@ -46,7 +46,7 @@ export async function readServed(apps: Apps | undefined): Promise<Served | undef
   }
 }
 
-/** `parseServed` returns undefined for a value that is no `Served`. */
+/** `parseServed` returns undefined for a value that is not a `Served`. */
 export function parseServed(value: unknown): Served | undefined {
   const { services, hasProxy } = fieldsOf(JSON.stringify(value ?? null))
   if (typeof services !== 'object' || services === null || typeof hasProxy !== 'boolean') return undefined

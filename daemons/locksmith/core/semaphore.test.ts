@@ -42,7 +42,7 @@ t.test('who does not get it, in the original’s words', t => {
   t.end()
 })
 
-t.test('what is no lock is named with its key', t => {
+t.test('what is not a lock is named with its key', t => {
   for (const text of [
     '',
     '1',

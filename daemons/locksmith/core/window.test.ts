@@ -42,7 +42,7 @@ t.test('summer time: by the clock on the wall', t => {
   t.end()
 })
 
-t.test('what is no window', t => {
+t.test('what is not a window', t => {
   const wrong = [
     ['25:00', '1h', /invalid start "25:00"/],
     ['23:61', '1h', /start/],

@@ -72,7 +72,7 @@ export interface GuestPeer {
 export interface Status {
   readonly closed: boolean
   readonly epoch: number
-  /** Members in the order of their addresses, then the seeds that are no members. */
+  /** Members in the order of their addresses, then the seeds that are not members. */
   readonly lines: readonly StatusLine[]
 }
 

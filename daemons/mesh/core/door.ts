@@ -27,7 +27,7 @@ export function holderOf(state: State, { key, addresses }: Member): Member | und
     member => member.addresses[0] === addresses[0] && member.key !== key,
   )
   if (rival === undefined) return undefined
-  // This machine and guests are no peers.
+  // This machine and guests are not peers.
   const peer = state.peers.get(rival.key)
   return peer === undefined || isUp(peer.state) ? rival : undefined
 }

@@ -23,7 +23,7 @@ export function check<T>(
   return value
 }
 
-/** `objectOf` accepts an object that is no list. */
+/** `objectOf` accepts an object that is not a list. */
 export function objectOf(value: unknown, path: string): Fields {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(path, 'an object')
   return value as Fields

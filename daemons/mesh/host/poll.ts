@@ -16,7 +16,7 @@ const STRANGERS_BYTES_MAX = 64 * 1024
 
 export interface PollAnswers {
   state(from: string, after: string): Promise<{ status: number; body: string }>
-  /** Undefined if the asker is no machine of the roster. */
+  /** Undefined if the asker is not a machine of the roster. */
   strangers(from: string): Promise<readonly string[] | undefined>
   log(line: string): void
 }

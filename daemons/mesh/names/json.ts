@@ -12,7 +12,7 @@ export function fieldsOf(value: unknown): Fields {
   return isFields(value) ? value : {}
 }
 
-/** `jsonIn` gives undefined for a text that is no JSON. */
+/** `jsonIn` gives undefined for a text that is not JSON. */
 export function jsonIn(text: string): unknown {
   try {
     return JSON.parse(text)

@@ -3,7 +3,7 @@ import { contains } from '../core/address.ts'
 import { isUp, type MemberView, type View } from '../core/types.ts'
 import { decodeReport, type Instance, NO_REPORT, type Report } from './report.ts'
 
-/** `Machine` is a member that is no guest, with its report checked. */
+/** `Machine` is a member that is not a guest, with its report checked. */
 export interface Machine extends Pick<MemberView, 'key' | 'name' | 'machine' | 'address' | 'block'> {
   /** Whether it answers this machine. */
   readonly isUp: boolean

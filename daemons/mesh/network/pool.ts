@@ -60,7 +60,7 @@ export function flannelPool(text: string, prefix: string): Pool {
   if (network === undefined)
     throw invalid('Network', 'write a unicast network from /8 to /28, such as 10.1.0.0/16')
   const networkLength = Number(network.split('/')[1])
-  // As in flannel, 0 is no value, and a small network is cut into four.
+  // As in flannel, 0 means unset, and a small network is cut into four.
   const length = config.subnetlen || Math.max(24, networkLength + 2)
   if (
     typeof length !== 'number' ||

@@ -157,7 +157,7 @@ export class Proxies {
     const child = this.#children.get(machine)
     this.#children.delete(machine)
     if (child?.exitCode !== null || child.signalCode !== null) return
-    // A master that is running its program anew loses the signal.
+    // A master that is re-executing itself loses the signal.
     const again = setInterval(() => child.kill(), 1_000)
     child.kill()
     await once(child, 'close').finally(() => clearInterval(again))

@@ -15,7 +15,7 @@
  * `{client}` and `{peer}` stand for the URLs of the server, other words in braces for what `normalise` replaces.
  */
 export interface Step {
-  /** The line of the command, for messages and to write the script anew. */
+  /** The line of the command, for messages and to rewrite the script. */
   line: string
   env: Record<string, string>
   words: string[]

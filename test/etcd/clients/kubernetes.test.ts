@@ -77,7 +77,7 @@ async function checkWatch(t: Test, stage: Stage, server: ApiServer, resource: Re
   const { path, heard, acknowledged, errors } = resource
   await server.call('POST', path, { metadata: { name: 'last' } })
   await stage.until('the last change', () => heard.at(-1)?.name === 'last' || errors.length > 0)
-  t.strictSame(errors, [], 'the watch never had to begin anew')
+  t.strictSame(errors, [], 'the watch never had to start over')
   const versions = heard.map(({ version }) => version)
   t.strictSame(
     versions,

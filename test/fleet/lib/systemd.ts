@@ -128,7 +128,7 @@ export class FakeSystemd implements UnitManager, UnitFiles {
     this.#set(name, active, sub)
   }
 
-  /** The machine starts anew: nothing of /run is left. */
+  /** The machine reboots: nothing of /run is left. */
   reboot(): void {
     this.files.clear()
     this.units.clear()

@@ -97,7 +97,7 @@ export class Lookout implements StoreObserver {
     this.#earOf(machine.name)
   }
 
-  /** The machine starts anew, and nothing of it is left but its disk. */
+  /** The machine reboots, and nothing of it is left but its disk. */
   rebooted(machine: TestMachine): void {
     this.#ears.delete(machine.name)
     this.#earOf(machine.name)
@@ -233,7 +233,7 @@ export class Lookout implements StoreObserver {
     if (!isDazed && now - ear.answeredAt > this.#ttlMs + SLACK_MS)
       this.#find('alone', `${machine.name}: ${verb} ${name}, and the store has not answered for long`)
     if (!isDazed && now - ear.memberAt > this.#ttlMs + SLACK_MS)
-      this.#find('member', `${machine.name}: ${verb} ${name}, and the machine is no member of the cluster`)
+      this.#find('member', `${machine.name}: ${verb} ${name}, and the machine is not a member of the cluster`)
     const { views } = ear
     const last = views.at(-1)?.moment ?? 0
     const first = Math.min(last, (views.findLast(({ at }) => at < now - VIEW_MS) ?? views[0])?.moment ?? 0)
@@ -259,7 +259,7 @@ export class Lookout implements StoreObserver {
 
   #mayStop({ id }: TestMachine, verb: SystemdVerb, version: Version, last: number): boolean {
     const { hash, desired, target, isLost, moment } = version
-    // A wipe of the store is no reason to stop a unit. The registry counts again only once it has units.
+    // A wipe of the store is not a reason to stop a unit. The registry counts again only once it has units.
     if (hash === undefined) return !isLost || this.#truth.inhabitedAfter(moment) <= last
     if (desired === 'inactive' || (verb === 'stop' && desired === 'loaded')) return true
     // Which global units a machine has depends on the others: the oracle looks at that in the end.

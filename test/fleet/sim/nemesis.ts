@@ -187,7 +187,7 @@ export class Nemesis implements Weather {
     for (const [machine, names] of ran) {
       if ((this.#ill.get(machine) ?? 0) > 0 || machine.node === undefined) continue
       if ((this.#illAt.get(machine) ?? 0) > this.#storeIllAt - AWAY_MS_MAX - 2 * SETTLE_MS) continue
-      // A unit that was placed anew may drive this one away.
+      // A unit that was placed again may drive this one away.
       const lost = names.filter(name => name !== DRIVEN && !machine.systemd.alive.includes(name))
       if (lost.length > 0) this.finding ??= `${machine.name} lost [${lost}] by an outage`
     }

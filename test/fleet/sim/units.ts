@@ -24,7 +24,7 @@ export const MACHINE_CORES = 2
 /** The unit that others drive away. */
 const DRIVEN = 'u3.service'
 const PEER = 'u4.service'
-/** These reserve memory, in any version of their text: a reservation that grows is no reason to move. */
+/** These reserve memory, in any version of their text: a reservation that grows is not a reason to move. */
 const HEAVY: ReadonlyMap<string, Pick<Wish, 'memoryMb' | 'cores'>> = new Map([
   ['u5.service', { memoryMb: 150, cores: 0.5 }],
   ['u6.service', { memoryMb: 100, cores: 1.5 }],

@@ -45,7 +45,7 @@ function readShape(header: Buffer): Shape {
   const number = (offset: number) => Number(header.readBigUInt64LE(offset))
   if (header.readUInt32LE(0) !== MAGIC || ![1, 3].includes(header.readUInt32LE(4)))
     throw new Error('no VMDK of a version that VirtualBox reads')
-  if ((header.readUInt32LE(8) & FLAGS) !== FLAGS) throw new Error('the VMDK is no stream')
+  if ((header.readUInt32LE(8) & FLAGS) !== FLAGS) throw new Error('the VMDK is not a stream')
   return {
     sectors: number(12),
     grain: number(20),

@@ -230,7 +230,7 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     edits: edits(`${MEMBER}/upkeep.ts`, ['    this.#handOver(nowMs)\n', '']),
   },
   {
-    // A leader hands over whenever its disk is slow, though the others are no better.
+    // A leader hands over whenever its disk is slow, though the others are just as slow.
     name: 'leaderFlaps',
     edits: edits(`${MEMBER}/stalls.ts`, [
       '    const timeout = this.#electionTicks\n',

@@ -34,7 +34,7 @@ export const STAGE_BUGS: readonly PlantedBug[] = [
     edits: edits(DECIDE, ['if (concurrentMax !== undefined &&', 'if (false &&']),
   },
   {
-    // A machine that never came back is no failure.
+    // A machine that never came back is not a failure.
     name: 'silentForgotten',
     edits: edits(FLEET, ['      this.#listen(now)\n', '']),
   },
@@ -130,14 +130,14 @@ export const STORM_BUGS: readonly StormBug[] = [
     edits: edits(LIFE, ['if (quietMs < limitMs) return', 'return']),
   },
   {
-    // Lasting trouble is no stall.
+    // Lasting trouble is not a stall.
     name: 'troubleUntold',
     breaks: 'still',
     seed: 1,
     edits: edits(CENSUS, ['if (now - trouble.since >= TROUBLE_MS)', 'if (false)']),
   },
   {
-    // A restart that never comes is no stall.
+    // A restart that never comes is not a stall.
     name: 'restartUntold',
     breaks: 'still',
     seed: 26,

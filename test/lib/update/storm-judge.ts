@@ -115,7 +115,7 @@ export class StormJudge {
     const passedMs = now - this.#tickedAt
     this.#tickedAt = now
     if (rollout?.state !== 'running') return
-    // The time of a stall that was told does not count, but its end is no progress.
+    // The time of a stall that was told does not count, but its end is not progress.
     if (rollout.stall !== undefined) {
       this.#movedAt = Math.min(now, this.#movedAt + passedMs)
       this.#waitedAt = Math.min(now, this.#waitedAt + passedMs)

@@ -35,7 +35,7 @@ export class StormServer {
     return this.fleet.groups.get('stable')?.rollout
   }
 
-  /** Starts anew from the disk, through the readers that refuse an invalid field. */
+  /** Restarts from the disk, through the readers that refuse an invalid field. */
   start(): Fleet {
     const stored = (row: object): unknown => JSON.parse(JSON.stringify(row))
     const groups = [...this.#groups.values()].map(row => readGroup(stored(row), 'a group', refuse))

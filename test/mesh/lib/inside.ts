@@ -72,7 +72,7 @@ const mockWires: Wires = {
   listenAt: port => ({ host: `${loopback}.${number}`, port }),
   machineAt: address => address.replace(loopback, NET),
   connect(host, port) {
-    assert(host.startsWith(`${NET}.`), `${host} is no mock machine`)
+    assert(host.startsWith(`${NET}.`), `${host} is not a mock machine`)
     // A poll connects only when there is a tunnel, as if its first packet were sent again and again.
     const lookup: LookupFunction = async (_name, _options, found) => {
       while (port === POLL_PORT && !(kernel.carries(host) && hasTunnel(host))) {

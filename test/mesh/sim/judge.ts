@@ -31,7 +31,7 @@ export function judgeSave(world: World, { name, disk }: Machine, { roster }: Sav
   }
 }
 
-/** `judgeApply`: strangers and banned machines are no peers, and an open machine routes none before a handshake. */
+/** `judgeApply`: strangers and banned machines are not peers, and an open machine routes none before a handshake. */
 export function judgeApply(world: World, machine: Machine, view: View): void {
   const { name, disk, kernel } = machine
   const banned = new Set(disk?.roster.banned.map(({ id }) => world.owners.get(id)))

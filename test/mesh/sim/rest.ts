@@ -143,7 +143,7 @@ export const TRIALS: readonly ((world: World, machine: Machine) => void)[] = [
     if (machine === hub || victim === undefined) return
     world.say(
       machine,
-      `it removes ${victim.name} while it is cut off; the victim joins anew, and the hub changes the secret`,
+      `it removes ${victim.name} while it is cut off; the victim joins again, and the hub changes the secret`,
     )
     machine.side = 1
     victim.settings = { ...victim.settings, secret: rosterOf(victim).secret }

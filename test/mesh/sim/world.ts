@@ -7,7 +7,7 @@ import { Random } from '../../sim/world/random.ts'
 import { type Owner, Schedule, US_PER_MS } from '../../sim/world/schedule.ts'
 import type { Daemon } from './daemon.ts'
 
-/** Each is counted when it takes effect. The last ones are no acts, but rare paths that a campaign must reach. */
+/** Each is counted when it takes effect. The last ones are not acts, but rare paths that a campaign must reach. */
 export const MESH_FAULTS = [
   'packet-lost',
   'split',

@@ -50,7 +50,7 @@ export class Store {
       case 'delete':
         return this.#change(request)
       default:
-        throw new Error(`${request.kind} is no change of a key`)
+        throw new Error(`${request.kind} is not a change of a key`)
     }
   }
 
@@ -58,7 +58,7 @@ export class Store {
   read(request: Request): Reply {
     if (request.kind === 'list')
       return { kind: 'listing', entries: [...(this.#queues.get(request.key) ?? [])] }
-    if (request.kind !== 'get') throw new Error(`${request.kind} is no read`)
+    if (request.kind !== 'get') throw new Error(`${request.kind} is not a read`)
     const node = this.#files.get(request.key)
     return node === undefined ? { kind: 'error', error: 100 } : { kind: 'node', node, previous: undefined }
   }

@@ -106,7 +106,7 @@ async function move(t: Test, lab: Lab): Promise<void> {
   t.strictSame(
     await lab.lines('docker volume ls -q --filter name=miniflux-db'),
     [],
-    'a deleted volume is not made anew',
+    'a deleted volume is not recreated',
   )
 
   t.match(await lab.said('undeploy', '--yes', 'reader'), `reader is removed; its data stays on ${home}`)
@@ -125,5 +125,5 @@ export const READER_STEPS = [
   ['an unchanged file runs with PostgreSQL, and a second deploy restarts nothing', deploy],
   ['a broken deploy goes back by itself after its client is killed', goBack],
   ['the database waits for its home, and comes back with its rows', loseHome],
-  ['a deleted volume is not made anew; export and restore move the rows', move],
+  ['a deleted volume is not recreated; export and restore move the rows', move],
 ] as const

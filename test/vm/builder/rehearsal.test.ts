@@ -143,7 +143,7 @@ await t.test('on this host', { timeout: 0 }, async t => {
     ) {
       const version = await debian.upload('good')
       const stopped = await night(/^Choosing kernel modules/, 'SIGTERM')
-      t.strictSame([stopped.status, stopped.report.running], [2, undefined], 'a planned stop is no cut')
+      t.strictSame([stopped.status, stopped.report.running], [2, undefined], 'a planned stop is not a cut')
       t.notMatch(stopped.trouble, /SIGTERM|abort/)
       const killed = await night(/^Copying release/)
       t.strictSame([killed.status, killed.offered, killed.report.running.step], [null, [first], 'rehearse'])

@@ -3,7 +3,7 @@ import { KV } from '#lib/etcd/v3/generated/kv_pb.js'
 import { OUTSIDE_ADDRESSES, OUTSIDE_URLS, startOutside } from '../lib/outside.ts'
 import type { Fleet, Store } from './lab.ts'
 
-/** A new leader counts all leases anew, so none would expire if leaders changed within the longest TTL. */
+/** A new leader restarts the countdown of all leases, so none would expire if leaders changed within the longest TTL. */
 const DISTURBANCE = { compactMs: 2_000, leaderMs: 40_000 }
 const ENGINE_LEASE = '/_coreos.com/fleet/lease/engine-leader'
 
@@ -29,7 +29,7 @@ export const onOurs: WithStore = (_, fleet, use) =>
   })
 
 /**
- * `onOriginal` stops the machines' etcd, and starts the fleet anew on three members of the original without v2. Their
+ * `onOriginal` stops the machines' etcd, and starts a new fleet on three members of the original without v2. Their
  * history is compacted all the while, and their leader is moved and killed in turn.
  */
 export const onOriginal: WithStore = async (t, fleet, use) => {

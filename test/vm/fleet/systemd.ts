@@ -11,7 +11,7 @@ export const SYSTEMD_TESTS: readonly FleetTest[] = [
 
 /** `UPSET_TESTS` covers other disruptions of systemd and its machine. */
 export const UPSET_TESTS: readonly FleetTest[] = [
-  ['the bus and systemd start anew under units that run', 'bus-', restartBus],
+  ['the bus and systemd restart under units that run', 'bus-', restartBus],
   ['a clock that jumps by an hour moves and stops nothing', 'clock-', jumpClock],
 ]
 

@@ -112,7 +112,7 @@ export class Lab {
     await this.until(machine, 'test ! -e /run/before -a -e /run/orlop/boot-complete && echo up', 'up')
   }
 
-  /** Ends the connections. The next script opens a new one, which finds a machine that was made anew. */
+  /** Ends the connections. The next script opens a new one, which finds a machine that was recreated. */
   async close(): Promise<void> {
     const guests = [...this.#guests.values()]
     this.#guests.clear()

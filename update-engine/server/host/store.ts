@@ -264,7 +264,7 @@ export class Store {
 
   async #write(batch: Batch): Promise<boolean> {
     const problem = await this.#writing.write(batch)
-    // A small write may fit into a full disk. That is no recovery while durable changes still wait.
+    // A small write may fit into a full disk. That is not a recovery while durable changes still wait.
     if (batch.isDurable) this.#isBehind = problem !== undefined
     else if (this.#isBehind) return problem === undefined
     // A disk stays full for long: one line is enough.

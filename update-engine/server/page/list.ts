@@ -1,6 +1,6 @@
 import type { MachineList, MachineRow, MachineState, ReasonCode } from '../api.ts'
 
-/** `Filter` says which machines are listed, and in which order. An empty text is no condition. */
+/** `Filter` says which machines are listed, and in which order. An empty text means no condition. */
 export interface Filter {
   group: string
   state: MachineState | ''

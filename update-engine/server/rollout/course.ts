@@ -69,7 +69,7 @@ export function afterFalseAlarm(
   return { rollout: { ...rest, state: 'running' }, news: { kind: 'resumed', text } }
 }
 
-/** Returns the change when a stall begins, ends or has another cause. A new text alone is no event. */
+/** Returns the change when a stall begins, ends or has another cause. A new text alone is not an event. */
 export function afterStall(
   rollout: Rollout,
   found: Omit<Stall, 'since'> | undefined,

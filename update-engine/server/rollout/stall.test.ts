@@ -42,7 +42,7 @@ t.test('trouble that lasts is told once, also across a restart, and so is its en
   const first = scene.target()
   scene.trouble.set(first, FORBIDDEN)
   scene.pass(HOUR)
-  t.equal(stall(scene), undefined, 'one failed attempt is no stall')
+  t.equal(stall(scene), undefined, 'one failed attempt is not a stall')
   scene.pass(DAY)
   scene.server.start()
   scene.pass(DAY)
@@ -157,7 +157,7 @@ t.test('a version that cannot be given out is withdrawn, and no stage passes mea
   t.end()
 })
 
-t.test('a closed window and a rate limit are no stall', t => {
+t.test('a closed window and a rate limit are not stalls', t => {
   const window = { days: [0], from: '01:00', to: '02:00', timeZone: 'UTC' }
   const closed = new Scene(2, { window })
   closed.target()

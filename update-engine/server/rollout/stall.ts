@@ -17,7 +17,7 @@ export interface Standing {
 
 type Cause = Omit<Stall, 'since'>
 
-/** `stallOf` says why a running roll-out cannot advance. A soak, a closed window and a rate limit are no stall. */
+/** `stallOf` says why a running roll-out cannot advance. A soak, a closed window and a rate limit are not stalls. */
 export function stallOf({ rollout, policy }: Group, standing: Standing): Cause | undefined {
   const { tally, census, obstacle } = standing
   if (rollout?.state !== 'running') return undefined
@@ -27,7 +27,7 @@ export function stallOf({ rollout, policy }: Group, standing: Standing): Cause |
   if (nextStageAt(rollout, tally) !== undefined || advance(rollout, tally, policy, standing.now))
     return undefined
   const stuck = census.trouble.count + census.restart.count + census.slow.count
-  // A machine that only begins is no progress yet: it may meet the same trouble, and the hook would hear of each.
+  // A machine that only begins is not progress yet: it may meet the same trouble, and the hook would hear of each.
   const isStill = stuck > 0 && rollout.stall !== undefined && rollout.goodAt <= rollout.stall.since
   if (tally.underWay > stuck && !isStill) return undefined
   const isLast = rollout.stage === rollout.stages.length - 1

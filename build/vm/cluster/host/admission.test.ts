@@ -71,7 +71,7 @@ t.test('a later machine gets the secret of the highest epoch, and a removed one 
   t.equal(host.disks.get('removed'), first)
   host.disks.delete('removed')
   await host.up(['removed'])
-  t.equal(host.disks.get('removed'), CHANGED, 'until it is made anew')
+  t.equal(host.disks.get('removed'), CHANGED, 'until it is recreated')
 })
 
 t.test('halted machines start before new ones, and are asked', async t => {

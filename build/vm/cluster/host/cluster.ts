@@ -92,7 +92,7 @@ export class Cluster {
     return planMembers({ ...this.config, numInstances: count })
   }
 
-  /** The machine of this name; undefined when it is no name of this cluster. */
+  /** The machine of this name; undefined when it is not a name in this cluster. */
   member(name: string): Member | undefined {
     return memberNamed(this.config, name)
   }

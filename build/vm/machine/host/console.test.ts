@@ -24,7 +24,7 @@ t.test('waits move on through what was said, before or after', async t => {
   t.equal(
     (await console.waitFor('a+b', { timeoutMs: 5000, from: mark }))[0],
     'a+b',
-    'a string is no expression',
+    'a string is not an expression',
   )
   await t.rejects(console.waitFor(/x/g, { timeoutMs: 60 }), /no g or y/)
 })

@@ -28,7 +28,7 @@ const QUESTION_AT = HEADER_BYTES
  * Answers a question for a name or an address (RFC 1035), from the table alone.
  *
  * @param query what a datagram to port 53 carries
- * @returns undefined when it is no question at all
+ * @returns undefined when it is not a question at all
  */
 export function answerDns(query: Buffer, table: NameTable): Buffer | undefined {
   if (query.length < HEADER_BYTES || (query.readUInt16BE(2) & RESPONSE) !== 0) return undefined

@@ -33,7 +33,7 @@ t.test('the clock is near enough for timesyncd: half the delay and the dispersio
   t.ok(reply.readBigUInt64BE(16) <= reply.readBigUInt64BE(32), 'set before it was asked')
 })
 
-t.test('what is no question of a client gets no answer', async t => {
+t.test('what is not a question of a client gets no answer', async t => {
   for (const mode of [0, 1, 2, 4, 5, 6, 7]) t.equal(answerNtp(request((4 << 3) | mode), 0), undefined)
   for (const version of [0, 1, 2, 5, 7]) t.equal(answerNtp(request((version << 3) | 3), 0), undefined)
   for (const length of [0, 1, 44, 47, 49, 50])

@@ -21,7 +21,7 @@ const SET_INTERVAL_S = 64
  * Answers a client that asks for the time (RFC 5905, mode 3).
  *
  * @param nowMs the time: milliseconds since 1970, with any fraction
- * @returns undefined when it is no such question
+ * @returns undefined when it is not such a question
  */
 export function answerNtp(request: Buffer, nowMs: number): Buffer | undefined {
   // Any trailing bytes are extensions and a signature, for which we have no key.

@@ -38,7 +38,7 @@ function ask(hex: string, change: (bytes: Buffer) => void = () => undefined): st
   return answerFrame(STATION, bytes, NOW_MS)?.toString('hex')
 }
 
-/** Writes the checksums of IP anew, after a change to the header. */
+/** Recomputes the checksums of IP, after a change to the header. */
 function sealIp(bytes: Buffer): void {
   bytes.writeUInt16BE(0, 24)
   bytes.writeUInt16BE(~sumOf(bytes.subarray(14, 14 + (bytes[14]! & 15) * 4)) & 0xffff, 24)

@@ -73,7 +73,7 @@ export async function change(
       `${hostName} ${failures.join(', and ')}`,
       isChange ? 'nothing was changed' : undefined,
     )
-  // Troubles of the time before alerts were ended are no news.
+  // Troubles of the time before alerts were ended are not news.
   if (!isSet(old) && isSet(settings))
     await replaceKey(keys, STATE_KEY, await readKey(keys, STATE_KEY), encodeState(NO_STATE))
   if ((await replaceKey(keys, SETTINGS_KEY, stored, encodeSettings(settings))) === undefined)

@@ -65,7 +65,7 @@ export class Sender {
     while (!signal.aborted) {
       const [settings, at] = [this.#settings(), clock.now()]
       if (settings !== undefined && isMine()) {
-        // A long pause, as of a suspended machine, is no time of looking.
+        // A long pause, as of a suspended machine, does not count as time spent looking.
         const minutes: number = lastAt === undefined ? 0 : Math.min(1, (at - lastAt) / roundMs)
         const isWhole = await complaints.guard(() => work.call(this, settings, minutes, signal))
         if (isWhole) [lastAt, failures] = [at, 0]

@@ -173,7 +173,7 @@ export async function listing(parts: Parts): Promise<AppsBody> {
   }
 }
 
-/** `show` reads journals only for a caller that does not wait. They are no part of the tag. */
+/** `show` reads journals only for a caller that does not wait. They are not part of the tag. */
 async function show(parts: Parts, name: string, { query, signal }: Exchange): Promise<AppBody> {
   const { store, fleet, sites, ingress } = parts
   const [app, view] = [await existing(parts, name), await fleet.look()]

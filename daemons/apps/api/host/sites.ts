@@ -94,7 +94,7 @@ export class Sites {
 
 /** `siteRoutes` serves `Sites`, and `appctl`. */
 export function siteRoutes({ store, units, data, journal }: Local): Route[] {
-  // An order may come late, from a leader that was cut off. It must not delete data, or make any anew.
+  // An order may come late, from a leader that was cut off. It must not delete data, or recreate any.
   const wanted = async (app: string, isAsked: (head: Head) => boolean): Promise<AppState> => {
     const state = isAppName(app) ? await store.read(app) : undefined
     if (state === undefined || !isAsked(state.head))

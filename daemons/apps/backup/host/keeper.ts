@@ -176,7 +176,7 @@ export class Keeper {
     }
   }
 
-  /** A repository that has had points is never made anew: its disk may only be unmounted. */
+  /** A repository that has had points is never recreated: its disk may only be unmounted. */
   async #openOffsite(
     app: string,
     like: Repository | undefined,

@@ -10,7 +10,7 @@ import type { Context } from './context.ts'
 
 const REQUEST_MS_MAX = 30_000
 const WRITES_AT_ONCE = 32
-/** No certificate of an authority lives longer. Each renewal sets the time anew. */
+/** No certificate of an authority lives longer. Each renewal resets the time. */
 const CERTIFICATE_SECONDS = 400 * 86_400
 
 type Create = (key: Buffer, value: Buffer) => Promise<unknown>

@@ -66,7 +66,7 @@ export class Docker {
     await unless(304, this.#ask('POST', `/containers/${encodeURIComponent(id)}/start`))
   }
 
-  /** Gives it its own grace period. One that has ended or gone is no error. */
+  /** Gives it its own grace period. One that has ended or gone is not an error. */
   async stopContainer(id: string): Promise<void> {
     await unless(404, unless(304, this.#ask('POST', `/containers/${encodeURIComponent(id)}/stop`)))
   }
@@ -111,7 +111,7 @@ export class Docker {
     })()
   }
 
-  /** A container that has ended or gone is no error. */
+  /** A container that has ended or gone is not an error. */
   async signalContainer(id: string, signal: 'SIGHUP'): Promise<void> {
     const path = `/containers/${encodeURIComponent(id)}/kill?signal=${signal}`
     await unless(404, unless(409, this.#ask('POST', path)))
@@ -122,7 +122,7 @@ export class Docker {
     return this.#ask('GET', '/networks')
   }
 
-  /** A network of this name that exists already is no error. */
+  /** A network of this name that exists already is not an error. */
   async createNetwork(Name: string, Labels: Record<string, string>): Promise<void> {
     await unless(409, this.#ask('POST', '/networks/create', { Name, Driver: 'bridge', Labels })).catch(
       error => {
@@ -137,7 +137,7 @@ export class Docker {
     )
   }
 
-  /** A network that a running container uses stays, which is no error. */
+  /** A network that a running container uses stays, which is not an error. */
   async removeNetwork(id: string): Promise<void> {
     await unless(404, unless(403, this.#ask('DELETE', `/networks/${encodeURIComponent(id)}`)))
   }
@@ -178,7 +178,7 @@ export class Docker {
 
   /**
    * Removes the name, and the image with its last name. With its last tag in a repository, an image also loses its
-   * digests there. One that a container uses stays, which is no error.
+   * digests there. One that a container uses stays, which is not an error.
    */
   async removeImage(reference: string): Promise<void> {
     checkReference(reference)

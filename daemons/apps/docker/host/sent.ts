@@ -54,7 +54,7 @@ export class SentImages {
     }
   }
 
-  /** Removes those that their app has let go of. No registry has them, so an etcd that forgot them is no reason. */
+  /** Removes those that their app has let go of. No registry has them, so they stay if etcd has only forgotten them. */
   async sweep(store: WatchedApps): Promise<void> {
     if (!(await this.#docker.isRunning())) return
     const sent = (await this.#docker.listImages()).flatMap(({ Id, RepoTags }) =>

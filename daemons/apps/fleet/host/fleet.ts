@@ -7,7 +7,7 @@ import { StoreAway } from '../../store/store.ts'
 import type { Fleet, FleetView } from '../../world.ts'
 import { FleetApi } from './api.ts'
 
-/** No event says that fleet has lost etcd, or has read its registry anew. */
+/** No event says that fleet has lost etcd, or has read its registry again. */
 const PROBE_MS = 5_000
 const PROBES_PER_LISTING = 6
 const RETRY_MS = 1_000

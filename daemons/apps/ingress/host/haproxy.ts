@@ -120,7 +120,7 @@ export class HAProxy {
   }
 
   /**
-   * Returns undefined if the master is gone. After a start and after each reload it runs its program anew, and refuses
+   * Returns undefined if the master is gone. After a start and after each reload it re-executes itself, and refuses
    * connections meanwhile. It must not be taken for dead then, since its own ports would look held by another program.
    */
   async #ask(command: string): Promise<string | undefined> {

@@ -63,7 +63,7 @@ export class LocalProxy {
       const isOwn = own.get(socket)?.some(other => overlap(other, address))
       const why = isOwn ? 'free' : await tryPort(address, socket)
       if (why === 'free') free.push(listener)
-      // A machine without IPv6 is no trouble.
+      // A machine without IPv6 is not a problem.
       else if (why === 'held' || !isWildcard(address)) unbound.push({ address, port, why })
     }
     return free

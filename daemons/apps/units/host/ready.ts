@@ -9,7 +9,7 @@ import { Inside } from './kernel.ts'
 import type { Mesh } from './mesh.ts'
 
 const LOOK_MS = 1_000
-/** After each this many looks at closed ports, the unit says so, and reads its ports anew: a route may be corrected. */
+/** After each this many looks at closed ports, the unit says so, and reads its ports again: a route may be corrected. */
 const MISSES_TOLD = 10
 /** Optional ports may stay closed this long. */
 const OPTIONAL_MS_MAX = 60_000

@@ -25,7 +25,7 @@ import { untilPassed } from './ready.ts'
 /** With a copy at hand, etcd gets only this long. */
 const STORE_MS_MAX = 5_000
 const ONE_OFF_LABEL = 'orlop.one-off'
-/** A container that is no instance, and has not been started after this long, was forgotten. */
+/** A container that is not an instance, and has not been started after this long, was forgotten. */
 const UNSTARTED_MS_MAX = 10 * 60_000
 
 type Progress = (line: string) => void
@@ -118,7 +118,7 @@ export class Units {
     return copy
   }
 
-  /** Makes a container, with its files, networks and the volumes that are no data. */
+  /** Makes a container, with its files, networks and the volumes that are not data. */
   async #make(
     instance: Instance,
     copy: Copy,

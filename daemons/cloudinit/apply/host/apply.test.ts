@@ -230,7 +230,7 @@ t.test('files by the rules of Ignition', async t => {
   t.strictSame(
     (await world.apply([file('/a', 'same', { overwrite: false })])).failures,
     [],
-    'the same content is no conflict',
+    'the same content is not a conflict',
   )
   await symlink('/etc/passwd', join(world.target.root, 'trap'))
   await world.apply([file('/trap', 'new')])

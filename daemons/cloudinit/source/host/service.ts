@@ -88,7 +88,7 @@ export class Service {
     }
   }
 
-  /** Sends a message. It is composed anew for each try, since the answers that it repeats may have expired. */
+  /** Sends a message. It is composed again for each try, since the answers that it repeats may have expired. */
   async send(compose: Lookup<Message>): Promise<void> {
     await this.run(async session => {
       const { method, path, type, body } = await compose(session)

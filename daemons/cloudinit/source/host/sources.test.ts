@@ -228,7 +228,7 @@ t.test('a config drive of OpenStack, without the old form of the network', async
   t.strictSame(found.failures, [`config drive: ${DRIVE_NETWORK}: networks[1]: link '' is not there`])
 })
 
-t.test('a share, a drive that is no drive, and one that is forbidden', async t => {
+t.test('a share, a drive that is not a drive, and one that is forbidden', async t => {
   const root = t.testdir({})
   const ran: string[] = []
   const share = { '/sys/bus/virtio/devices/virtio3/mount_tag': 'config-2\0', ...VIRTUAL }
@@ -341,7 +341,7 @@ t.test('guestinfo by a program of VMware, or why not', async t => {
   t.match((await find(t, files, { run: failing })).failures, [/vmtoolsd: Failed sending message/])
   const without = await find(t, VMWARE, { root: t.testdir({}) })
   t.match(without.logged.join('\n'), /guestinfo: neither .* is there to read it/)
-  t.strictSame(without.failures, [], 'that is no failure')
+  t.strictSame(without.failures, [], 'that is not a failure')
   const explicit: SearchOptions['explicit'] = [{ kind: 'guestinfo', argument: '' }]
   t.match((await find(t, {}, { root: t.testdir({}), explicit })).failures, [
     /neither .*; use an OVF environment/,

@@ -27,7 +27,7 @@ export interface RestorePlan {
   origin: { id: MemberId; clusterId: string; founders: readonly Founder[] }
   /** The revision is raised by this much, so that clients never see it go back. */
   bumpRevision?: number
-  /** All revisions before the raised one count as compacted, so that watchers list anew. */
+  /** All revisions before the raised one count as compacted, so that watchers list again. */
   markCompacted?: boolean
 }
 

@@ -53,7 +53,7 @@ interface Batch {
 }
 
 /**
- * `Asks` carries questions that are no entries of the log to other members, and repeats them until they are answered.
+ * `Asks` carries questions that are not entries of the log to other members, and repeats them until they are answered.
  * A question and its reply are lists of 64-bit numbers. Every topic is safe to serve twice.
  */
 export class Asks {

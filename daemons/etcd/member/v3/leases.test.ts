@@ -58,7 +58,7 @@ t.test('renewals of one turn share a question, and write nothing', async t => {
   t.equal(world.leader().member!.committedIndex, index)
 })
 
-t.test('a new leader counts anew, and takes over a waiting renewal', async t => {
+t.test('a new leader restarts the countdown, and takes over a waiting renewal', async t => {
   const world = new V3World()
   const [follower] = world.followers()
   const [renewed, idle] = [world.grant(follower!, 3), world.grant(follower!, 3)]
@@ -95,7 +95,7 @@ t.test('a late renewal is answered when the revocation is applied', async t => {
   t.strictSame([ttls, lives(leader, id)], [[0], false])
 })
 
-t.test('an expiry does not hit a lease that is granted anew under the same id', async t => {
+t.test('an expiry does not hit a lease that is granted again under the same id', async t => {
   const world = new V3World()
   const leader = world.leader()
   const id = world.grant(leader, 2)

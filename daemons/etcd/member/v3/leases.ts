@@ -33,7 +33,7 @@ class Deadline extends Due {
 
 /**
  * `Leases` times the leases on the leader (docs/protocols/etcd.md, "Leases of v3"). The deadlines are not replicated: a
- * new leader counts anew, from the TTL or the last checkpoint, so a lease may end late but never early.
+ * new leader restarts the countdown, from the TTL or the last checkpoint, so a lease may end late but never early.
  */
 export class Leases {
   readonly counts: LeaseCounts = { granted: 0, revoked: 0, renewed: 0, expired: 0 }
@@ -186,7 +186,7 @@ export class Leases {
     return ids.every(id => !this.#deadlines.has(id))
   }
 
-  /** A client may revoke a lease and grant its id anew. An entry about the old lease must not land behind that grant. */
+  /** A client may revoke a lease and grant its id again. An entry about the old lease must not land behind that grant. */
   #granting(): Set<LeaseId> {
     const ids = new Set<LeaseId>()
     for (const { type, data } of this.#needs.raft.unapplied()) {

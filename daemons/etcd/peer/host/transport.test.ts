@@ -324,7 +324,7 @@ t.test('a peer at a unix socket', async t => {
   await t.resolves(until('arrived', () => b.messages.length === 1))
 })
 
-t.test('who is no peer any more hears the last word and nothing else', async t => {
+t.test('a former peer hears the last word and nothing else', async t => {
   const [a, b] = [await member(t, 'a'), await member(t, 'b')]
   await joinAll([a, b])
   a.send('b', 1)

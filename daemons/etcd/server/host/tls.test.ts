@@ -55,7 +55,7 @@ t.test('a certificate of its own, made once', async t => {
   for (const stale of [ending, 'damaged']) {
     await writeFile(paths!.cert, stale)
     await findCertificate(settings, urls, folder)
-    t.ok(new X509Certificate(await readFile(paths!.cert)).checkIP('::1'), 'one that soon ends is made anew')
+    t.ok(new X509Certificate(await readFile(paths!.cert)).checkIP('::1'), 'one that soon ends is recreated')
     readMaterial(paths!, settings)
   }
   t.equal(await findCertificate(settings, ['http://127.0.0.1:1'], folder), undefined, 'plain ports need none')

@@ -41,7 +41,7 @@ export type Finding = 'same' | 'implied' | 'expired' | 'lacking' | 'sourceChange
 /** TTLs are whole seconds, a lease has at least two, and the servers look for expired ones now and then. */
 const EXPIRY_SLACK_MS = 4_000
 
-/** `judge` compares the two sides of a name. The length of a TTL does not count, since a renewal is no change. */
+/** `judge` compares the two sides of a name. The length of a TTL does not count, since a renewal is not a change. */
 export function judge({ from, to }: Plan, { source, copy }: Pair, history: History, nowMs: number): Finding {
   const isDue = (endMs = Infinity): boolean => endMs <= nowMs + EXPIRY_SLACK_MS
   if (copy === undefined) {

@@ -28,7 +28,7 @@ export function directoryOf(path: Name): Name {
   return `/${path}/`.replaceAll(/\/+/g, '/')
 }
 
-/** `implied` is a directory that needs no key, and `fleet` a key that fleet's machines write anew. */
+/** `implied` is a directory that needs no key, and `fleet` a key that fleet's machines recreate. */
 export type Fate = 'copied' | 'implied' | 'fleet'
 
 /** `fateOf` decides whether an entry of the source travels. */

@@ -3,7 +3,7 @@ import type { Plan } from './plan.ts'
 
 /** A discovery token is a directory that is named by hex digits or a UUID. */
 const TOKEN = /^.*\/[0-9a-f-]{32,}\//i
-/** A directory with more keys is no token. */
+/** A directory with more keys is not a token. */
 const TOKEN_KEYS_MAX = 128
 
 /** `tokenOf` returns the directory that may be the token of a name, with its slash. */

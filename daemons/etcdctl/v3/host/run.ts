@@ -120,7 +120,7 @@ async function runLine(program: Program, words: readonly string[], io: FullIo): 
   }
 }
 
-/** `unknownCommand` makes the failure for a word that is no command. The original says it twice, too. */
+/** `unknownCommand` makes the failure for a word that is not a command. The original says it twice, too. */
 function unknownCommand(word: string, title: string, candidates: readonly string[] = []): Failure {
   const line = `Error: unknown command ${quote(word)} for "${title}"\n`
   const choice = candidates.length > 0 ? `It may be ${candidates.join(' or ')}.\n` : ''

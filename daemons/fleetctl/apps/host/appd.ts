@@ -94,7 +94,7 @@ export class Appd {
       call.on('error', error => reject(this.#lost(error)))
       call.on('timeout', () => call.destroy(new Error(`it was silent for ${SILENCE_MS_MAX / 1000} s`)))
       if (!isStream) return void call.end(body === undefined ? undefined : JSON.stringify(body))
-      // A file that cannot be read is no fault of the connection.
+      // A file that cannot be read is not the fault of the connection.
       const read = async function* () {
         try {
           yield* body as AsyncIterable<Uint8Array>

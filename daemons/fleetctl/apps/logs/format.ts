@@ -25,7 +25,7 @@ export class LineFormat {
   readonly #machines = new Map<string, Set<string>>()
   /** By service, the revisions that have lines. */
   readonly #revisions = new Map<string, Set<number>>()
-  /** Undefined while it is to be measured anew. */
+  /** Undefined while it is to be measured again. */
   #width: number | undefined
 
   constructor(style: Style) {

@@ -13,7 +13,7 @@ export type HomeWish = Pick<DeployBody, 'home' | 'start' | 'archive'>
 export interface HomePlan {
   /** The machine that `--home` names. */
   home?: Home
-  /** All data is made anew, whatever the head says exists. */
+  /** All data is recreated, whatever the head says exists. */
   isFresh: boolean
   changes: Change[]
   notes: string[]

@@ -178,7 +178,7 @@ function unmetConstraints({ app, number, services }: Revision, { machines }: Fle
   })
 }
 
-/** An etcd that is new, or restored to an older state, is no proof of a first deploy. */
+/** An etcd that is new, or restored to an older state, is not proof of a first deploy. */
 function forgottenHomes({ app }: Revision, { holders = [], unreachable = [] }: Cluster): string[] {
   if (holders.length === 0 && unreachable.length > 0)
     return [

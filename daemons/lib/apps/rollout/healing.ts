@@ -10,7 +10,7 @@ import { containerOf, type FleetView, isHealthy, namesOf, reportsOf, stateOf, st
 /** A container must stay unhealthy this long. The time doubles with each replacement in its service. */
 const PATIENCE_MS = 30_000
 const PATIENCE_MS_MAX = 3_600_000
-/** After this long without a replacement, the back-off starts anew. */
+/** After this long without a replacement, the back-off starts over. */
 const CALM_MS = 2 * PATIENCE_MS_MAX
 /** A restart that has had no effect by then is asked for again. */
 const RESTART_MS_MAX = 10 * 60_000

@@ -32,7 +32,7 @@ t.test('an instance that stays unhealthy is replaced, start first, with a back-o
   }
   scene.now += 3 * HOUR_MS
   scene.setHealth(WEB, 'again')
-  t.equal(scene.settle(31_000), REPLACED, 'after a calm time the back-off starts anew')
+  t.equal(scene.settle(31_000), REPLACED, 'after a calm time the back-off starts over')
 })
 
 t.test('one that recovers in time stays, and so does one whose spare does not get healthy', async t => {

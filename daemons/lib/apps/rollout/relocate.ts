@@ -76,7 +76,7 @@ export class Moves {
         )
     }
     this.#isMoving = places.values().some(id => isDrainedIn(view, id))
-    // An image may be removed again, so the next drain asks anew.
+    // An image may be removed again, so the next drain asks again.
     if (!this.isWaiting) this.#fetches.clear()
     this.#places = places
     this.#now = now

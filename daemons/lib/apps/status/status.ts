@@ -150,7 +150,7 @@ function whyShort(
     view.states.get(unit)?.find(({ machineID }) => machineID === machine.id)?.reason ||
     (unhealthy === undefined ? closed : `${UNHEALTHY}: ${unhealthy}`) ||
     (lastExit?.cause === 'memory' ? `it ${exitText(lastExit)}` : '')
-  // A unit that restarts for ever is starting for most of the time. In a roll-out that is no trouble yet.
+  // A unit that restarts for ever is starting for most of the time. In a roll-out that is not a problem yet.
   const isTrouble = state !== 'starting' || phase === 'running' || phase === 'failed'
   const last = reason || lastLine(unit, machine.id)
   const line = reason || isTrouble || last.startsWith(UNHEALTHY) ? last : ''

@@ -36,7 +36,7 @@ export function readTmpfs(field: Field, draft: Draft): void {
   draft.host.Tmpfs = Object.fromEntries(mounts)
 }
 
-/** `addImageVolumes` gives a name to each `VOLUME` of the image that Docker would make anew for each container. */
+/** `addImageVolumes` gives a name to each `VOLUME` of the image that Docker would recreate for each container. */
 export function addImageVolumes(draft: Draft, paths: readonly string[]): void {
   const field = draft.field.get('image')
   for (const path of paths.map(each => cleanPath(`/${each}`) ?? '/').sort())

@@ -12,7 +12,7 @@ export type { TlsFiles }
 
 export interface TransportOptions {
   tls?: TlsFiles | undefined
-  /** The timeout for connecting; 0 is no limit. */
+  /** The timeout for connecting; 0 means no limit. */
   dialTimeoutMs?: number
   /** A unix socket that leads to the server of a URL, such as the end of a tunnel; undefined for none. */
   socketOf?: (url: URL) => string | undefined

@@ -77,7 +77,7 @@ t.test(
       })
     }
     t.equal(await registry.putUnits(units), index)
-    t.strictSame(bulks, [40, 40], 'one text alone is no bulk')
+    t.strictSame(bulks, [40, 40], 'one text alone is not a bulk write')
     t.strictSame([...tries.keys()].slice(1), ['/f/job/u@5.service/object', '/f/job/u@5.service/target-state'])
 
     registry.store.setAll = async () => undefined

@@ -67,7 +67,7 @@ t.test('every request has a User-Agent, and only one', async t => {
   )
 })
 
-t.test('a kept connection that the server drops is no failure', async t => {
+t.test('a kept connection that the server drops is not a failure', async t => {
   const { url, requests } = await serve(t, asked =>
     asked.count === 2 ? asked.response.destroy() : OK(asked),
   )

@@ -111,6 +111,6 @@ t.test('a room knows what files may be open', t => {
   t.ok(room.enter(a) && room.enter(b) && room.shouldReportFull())
   t.notOk(room.enter(guest()) || room.shouldReportFull())
   room.leave(a)
-  t.ok(room.shouldReportFull(), 'told anew after it was half empty')
+  t.ok(room.shouldReportFull(), 'told again after it was half empty')
   t.end()
 })

@@ -91,7 +91,7 @@ t.test('who hangs up within the handshake is not held', async t => {
   await once(look, 'connect')
   look.end()
   await once(look.resume(), 'close')
-  t.strictSame(errors, [], 'a look whether the port is open is no failure')
+  t.strictSame(errors, [], 'a look whether the port is open is not a failure')
   const refusing: TLSSocket = connectTls({ port, host: '127.0.0.1', cert, key })
   await once(refusing, 'error')
   while (server.connectionCount > 0) await new Promise(setImmediate)

@@ -242,7 +242,7 @@ t.test('a client that goes away is told of once', async t => {
     const response = await begun
     await told
     t.ok(response.isGone, way)
-    t.ok(response.write('x'), 'writing to nobody is no error')
+    t.ok(response.write('x'), 'writing to nobody is not an error')
     response.finish()
     await server.close(5000)
     t.equal(gone, 1, way)

@@ -113,7 +113,7 @@ export class Kernel {
 /** `loadTable` writes the given sets and chains over those of the kernel. An initial set that exists stays as it is. */
 export async function loadTable(table: Table, tool: Tool): Promise<void> {
   const sets = { ...table.sets }
-  // Adding the elements again is no option: nft refuses a wildcard such as "br-*" that the set has already.
+  // Adding the elements again is not an option: nft refuses a wildcard such as "br-*" that the set has already.
   for (const [name, set] of Object.entries(sets))
     if (set.isInitial && (await tool('nft', ['list', 'set', ...TABLE.split(' '), name])).status === 0)
       sets[name] = { ...set, elements: undefined }

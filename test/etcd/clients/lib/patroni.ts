@@ -77,7 +77,7 @@ export class PatroniNode {
     return JSON.parse(body.toString())
   }
 
-  /** `isPrimary` tells whether PostgreSQL takes writes. Patroni asks it anew for each of these requests. */
+  /** `isPrimary` tells whether PostgreSQL takes writes. Patroni asks it again for each of these requests. */
   async isPrimary(): Promise<boolean> {
     const status = await this.api('GET', '/patroni').catch(() => undefined)
     return status?.state === 'running' && (status.role === 'master' || status.role === 'primary')

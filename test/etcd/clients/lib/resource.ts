@@ -18,7 +18,7 @@ export class Resource {
   readonly path: string
   readonly acknowledged: Change[] = []
   readonly heard: Change[] = []
-  /** `errors` lists the failures of watches after which a controller would have to list anew. */
+  /** `errors` lists the failures of watches after which a controller would have to list again. */
   readonly errors: string[] = []
   readonly #server: ApiServer
   #watch: LineResponse | undefined

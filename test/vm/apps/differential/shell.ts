@@ -38,7 +38,7 @@ export function writing(
   return `mkdir -p ${folder}; cd ${folder}\n${lines.join('\n')}\n`
 }
 
-/** `starting` returns a script that writes a project anew, and starts it. */
+/** `starting` returns a script that writes a project from scratch, and starts it. */
 export function starting(side: Side, name: string, { services, top, prepare = '' }: Project): string {
   const labelled = Object.entries(services).map(([service, keys]) => [
     service,

@@ -35,7 +35,7 @@ export interface RunOptions {
   from?: Repository | undefined
   cwd?: string
   signal?: AbortSignal | undefined
-  /** Statuses besides 0 that are no failure. */
+  /** Statuses besides 0 that are not failures. */
   accepted?: readonly number[]
   /** Gets a number from 0 to 1. */
   progress?: ((done: number) => void) | undefined

@@ -107,7 +107,7 @@ export class SavedImage {
         const entry = tar.entry({ name: Layers[at]!, size: span.size })
         await pipeline(chunksOf(this.#file, span), entry as unknown as NodeJS.WritableStream)
       }
-      // It comes last, so that an archive that is cut between two files is no image.
+      // It comes last, so that an archive that is cut between two files is not an image.
       tar.entry(
         { name: 'manifest.json' },
         JSON.stringify([{ Config: 'config.json', RepoTags: [reference], Layers }]),

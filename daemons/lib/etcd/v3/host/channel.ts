@@ -18,7 +18,7 @@ export interface ChannelOptions {
   socketPath?: string | undefined
   /** The time for an endpoint to connect and greet; default 2,000. */
   dialTimeoutMs?: number | undefined
-  /** The time between pings while calls are open; default 10,000, which is also the least. 0 is no pings. */
+  /** The time between pings while calls are open; default 10,000, which is also the least. 0 means no pings. */
   keepAliveMs?: number | undefined
   /** A connection is given up when a ping has no answer for so long; default 6,000. */
   keepAliveTimeoutMs?: number | undefined

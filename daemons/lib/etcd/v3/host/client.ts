@@ -44,7 +44,7 @@ export interface V3ClientOptions extends ChannelOptions {
 
 export interface CallOptions {
   signal?: AbortSignal | undefined
-  /** The time for a call with all its attempts, or for a stream to be opened; 0 is no limit. */
+  /** The time for a call with all its attempts, or for a stream to be opened; 0 means no limit. */
   timeoutMs?: number | undefined
   /** A member without a leader refuses the call, and ends the stream, so that the client moves on. */
   requiresLeader?: boolean | undefined

@@ -11,7 +11,7 @@ export function pathOf(key: string): string {
   return canonicalPath(key.toWellFormed()).replace(/\/$/, '')
 }
 
-/** `fileKey` returns the key of the file at a path. The root is no file, and v3 has no empty key. */
+/** `fileKey` returns the key of the file at a path. The root is not a file, and v3 has no empty key. */
 export function fileKey(path: string): Uint8Array {
   return bytesOf(path || '/')
 }

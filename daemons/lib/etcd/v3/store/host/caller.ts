@@ -17,7 +17,7 @@ import { clusterError, endpointError, isElection, isInDoubt, isRefusal, RefusedC
 export interface CallerOptions
   extends Pick<V3ClientOptions, 'endpoints' | 'tls' | 'credentials' | 'dialTimeoutMs' | 'random'> {
   apiSetting: string
-  /** The time for one member to answer; default 2,000, and 0 is no limit. */
+  /** The time for one member to answer; default 2,000, and 0 means no limit. */
   headerTimeoutMs?: number | undefined
   socketOf?: ((url: URL) => string | undefined) | undefined
   trace?: ((line: string) => void) | undefined

@@ -32,7 +32,7 @@ export async function readPath(
   }
 }
 
-/** @param firstKeys the size of the first page; 0 is no limit */
+/** @param firstKeys the size of the first page; 0 means no limit */
 async function readPages(
   caller: Caller,
   path: string,

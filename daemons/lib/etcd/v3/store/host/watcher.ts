@@ -156,7 +156,7 @@ export class PathWatcher implements KeyWatcher {
     const header = (await client.call(KV.method.range, request, options)).header!
     const now = Number(header.revision)
     const { clusterId, raftTerm } = this.#seen ?? header
-    // A restored cluster may have passed the known revision again, but it has another ID or counts its terms anew.
+    // A restored cluster may have passed the known revision again, but it has another ID or counts its terms from the start.
     if (now < this.#index || header.clusterId !== clusterId || header.raftTerm < raftTerm)
       throw this.#lost('is of a cluster that has been restored or replaced', now)
     this.#seen = header
