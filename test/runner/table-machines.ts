@@ -506,6 +506,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: [...FLEET, ...KEYS],
   },
+  {
+    path: 'test/vm/fleet/page.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 500,
+    image: 'quick',
+    of: ['docs', ...FLEET],
+  },
   { path: 'test/vm/fleet/', needs: 'machines', tier: 'long', seconds: 180, image: 'quick', of: FLEET },
-  { path: 'test/vm/', needs: 'machine', tier: 'long', seconds: 100, of: [...IMAGE, ...HOST] },
+  { path: 'test/vm/', needs: 'machine', tier: 'long', seconds: 200, of: [...IMAGE, ...HOST] },
 ]
