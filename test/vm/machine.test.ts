@@ -20,7 +20,7 @@ t.setTimeout(patience(180_000))
 
 const laboratory = await openLaboratory()
 const { host } = laboratory
-const SHORT_MS = 30_000
+const SHORT_MS = patience(30_000)
 const GREETING = 'ORLOP: grub slot=a tries=2\r\nhello\r\n'
 
 async function options(t: Test, more: Partial<MachineOptions> = {}): Promise<MachineOptions> {

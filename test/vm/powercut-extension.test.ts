@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import t from 'tap'
 import { readExactly } from '../../build/fs/host/sparse.ts'
+import { patience } from '../lib/pace.ts'
 import { Random } from '../lib/random.ts'
 import { type Cut, partialCut, windowsOf } from '../powercut/cuts.ts'
 import { readOriginal } from '../powercut/examine.ts'
@@ -18,7 +19,7 @@ import { FILE_TIMEOUT_MS } from './lib/guest.ts'
 import { openLaboratory, testImage } from './lib/image.ts'
 
 const PARTIAL = Number(process.env.ORLOP_POWERCUT_PARTIAL ?? 8)
-const WAIT_MS_MAX = 900_000
+const WAIT_MS_MAX = patience(900_000)
 /** More than any other file on the disk has in common with the extension. */
 const HEAD_BYTES = 4096
 

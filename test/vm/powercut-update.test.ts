@@ -7,6 +7,7 @@ import { silent } from '#lib/progress.ts'
 import { buildImage } from '../../build/host/image.ts'
 import { Machine } from '../../build/vm/machine/host/machine.ts'
 import { encodeSlotConfig } from '../../update-engine/slots/slotcfg.ts'
+import { patience } from '../lib/pace.ts'
 import { Random } from '../lib/random.ts'
 import type { Cut } from '../powercut/cuts.ts'
 import { readOriginal } from '../powercut/examine.ts'
@@ -27,7 +28,7 @@ const BOOTS = Number(process.env.ORLOP_POWERCUT_BOOTS ?? 1)
 /** For each flush with writes to the boot partition. */
 const PARTIAL = Number(process.env.ORLOP_POWERCUT_PARTIAL ?? 12)
 const VERSION = '99.0.0'
-const BOOT_MS_MAX = 900_000
+const BOOT_MS_MAX = patience(900_000)
 
 t.setTimeout(FILE_TIMEOUT_MS * BOOTS)
 const seed = Number(process.env.ORLOP_SEED ?? 20260101)

@@ -17,7 +17,7 @@ import { FILE_TIMEOUT_MS, machineFolder, said, startMachine } from './lib/guest.
 import { openLaboratory, ROOT } from './lib/image.ts'
 import { Releases } from './lib/releases.ts'
 
-const BOOT_MS = 400_000
+const BOOT_MS = patience(400_000)
 const CHANNEL = channelPath('stable')
 
 // Beside another machine, this test takes most of the usual bound.
@@ -41,7 +41,7 @@ const machine = await startMachine(t, laboratory, {
   folder: await machineFolder(t),
   disk: { base: images.raw, format: 'raw' },
 })
-await machine.waitBoot({ timeoutMs: patience(BOOT_MS) })
+await machine.waitBoot({ timeoutMs: BOOT_MS })
 // An update server decides, as for an operator who looks at its page.
 const server = await DemoServer.start(join(work, 'server'), releases.folder)
 t.teardown(() => server.close())
@@ -69,7 +69,7 @@ async function shown(version: string): Promise<string> {
 /** Has the machine look for an update; gives the line by which it says how that went. */
 async function update(words = ''): Promise<{ isInstalled: boolean; reason: string }> {
   const { stdout, stderr } = await machine.ssh.exec(`sudo update_engine_client -update ${words}`, {
-    timeoutMs: patience(BOOT_MS),
+    timeoutMs: BOOT_MS,
   })
   return {
     isInstalled: /CURRENT_OP=UPDATE_STATUS_UPDATED_NEED_REBOOT\n.*\n.*\n$/.test(stdout),
@@ -153,7 +153,7 @@ async function startNew(): Promise<void> {
   )
   const boots = machine.boots.length
   await machine.ssh.exec('sudo systemctl reboot')
-  await machine.waitBoot({ count: boots + 2, timeoutMs: patience(BOOT_MS) })
+  await machine.waitBoot({ count: boots + 2, timeoutMs: BOOT_MS })
 }
 
 t.test('releases that are given up after their start', async t => {
@@ -215,7 +215,7 @@ t.test('a good one', async t => {
   t.strictSame(await update(), { isInstalled: true, reason: '' })
   const boots = machine.boots.length
   await machine.ssh.exec('sudo systemctl reboot')
-  await machine.waitBoot({ count: boots + 1, timeoutMs: patience(BOOT_MS) })
+  await machine.waitBoot({ count: boots + 1, timeoutMs: BOOT_MS })
   t.equal(await versionNow(), '92.0.0')
   t.match(await update(), { isInstalled: false, reason: 'the update server: it runs version 92.0.0' })
   t.equal(await said(machine, 'systemctl is-system-running --wait'), 'running')

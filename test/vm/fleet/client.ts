@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import { Terminal } from '../../../build/vm/machine/host/terminal.ts'
+import { patience } from '../../lib/pace.ts'
 import { FLEETCTL, spawnFleetctl } from './fleetctl.ts'
 import type { Fleet, FleetTest } from './lab.ts'
 import { instances, sleeper } from './units.ts'
@@ -18,7 +19,7 @@ export const CLIENT_TESTS: readonly FleetTest[] = [
 /** `HOST_KEY_TESTS` lists the tests of the same groups that change state which all other tests need. */
 export const HOST_KEY_TESTS: readonly FleetTest[] = [['TestKnownHostsVerification', 'none', knownHosts]]
 
-const TYPED_MS = 60_000
+const TYPED_MS = patience(60_000)
 const QUESTION = 'Are you sure you want to continue connecting'
 const BATCH = 10
 

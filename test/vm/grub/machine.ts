@@ -2,9 +2,10 @@ import { spawn } from 'node:child_process'
 import type { Tools } from '../../../build/tools/host/tools.ts'
 import { choosePrograms } from '../../../build/vm/machine/host/programs.ts'
 import { Transcript } from '../../../build/vm/machine/transcript.ts'
+import { patience } from '../../lib/pace.ts'
 
 /** For a boot loader that does its work within a second or two, on a host busy with other tests. */
-const TIMEOUT_MS = 90_000
+const TIMEOUT_MS = patience(90_000)
 const MEMORY_MIB = 64
 
 /**

@@ -10,6 +10,7 @@ import type { MachineHost } from '../../../build/vm/machine/host/machine.ts'
 import { choosePrograms } from '../../../build/vm/machine/host/programs.ts'
 import { busyboxOf } from '../../../build/vm/registry/host/applications.ts'
 import { busyboxRegistry } from '../../../build/vm/registry/host/busybox.ts'
+import { currentPace } from '../../lib/pace.ts'
 
 /** The repository. */
 export const ROOT = resolve(import.meta.dirname, '../../..')
@@ -29,7 +30,11 @@ export interface Laboratory {
 export async function openLaboratory(arch: Arch = DEFAULT_ARCH): Promise<Laboratory> {
   const cache = await Cache.open()
   const tools = await openLockedTools(ROOT, { cache, progress: silent }, arch)
-  const host = { programs: choosePrograms(tools, process.env, arch), cacheFolder: cache.root }
+  const host = {
+    programs: choosePrograms(tools, process.env, arch),
+    cacheFolder: cache.root,
+    timeFactor: Math.ceil(currentPace()),
+  }
   const busybox = await busyboxOf(arch, tools, { root: ROOT, cache, progress: silent })
   return { arch, cache, tools, host, registry: await busyboxRegistry(tools, cache, busybox) }
 }

@@ -20,7 +20,7 @@ import { patience } from '../../lib/pace.ts'
 import { ROOT } from './image.ts'
 
 const CHANNEL_DAYS = 7
-const UPDATE_MS = 600_000
+const UPDATE_MS = patience(600_000)
 
 /** A folder of releases that machines reach over their network. */
 export class Releases {
@@ -108,7 +108,7 @@ export class Releases {
     const settings = `MIRROR=${this.mirror}\\nREBOOT_STRATEGY=off\\n`
     await machine.ssh.output(
       `sudo mkdir -p /etc/coreos; printf '${settings}' | sudo tee /etc/coreos/update.conf; sudo update_engine_client -update`,
-      { timeoutMs: patience(UPDATE_MS) },
+      { timeoutMs: UPDATE_MS },
     )
   }
 

@@ -28,6 +28,8 @@ export type Accelerator = 'kvm' | 'tcg'
 const PROBE_TIMEOUT_MS = 3000
 /** A working accelerator boots a kernel and its initrd in three seconds. */
 const KERNEL_TIMEOUT_MS = 30_000
+/** These timeouts are for KVM. */
+const SLOWER: Record<Accelerator, number> = { kvm: 1, tcg: 10 }
 const KERNEL_MEMORY_MIB = 512
 /** The text that an image's initrd prints on the console once it has found its root. */
 const KERNEL_RUNS = 'ORLOP: initrd slot='
@@ -179,7 +181,7 @@ async function runSector(
     const sector = join(folder, 'sector')
     await writeFile(sector, probeSector())
     // biome-ignore format: a flag and its value belong on one line
-    return await runProbe(programs, { accelerator, cpu, memoryMiB: 64, timeoutMs: PROBE_TIMEOUT_MS }, [
+    return await runProbe(programs, { accelerator, cpu, memoryMiB: 64, timeoutMs: PROBE_TIMEOUT_MS * SLOWER[accelerator] }, [
       '-device', 'isa-debug-exit,iobase=0xf4,iosize=4', '-no-reboot',
       '-drive', `file=${comma(sector)},format=raw,if=ide,snapshot=on`,
     ])
@@ -194,7 +196,12 @@ function runKernel(
   cpu: string,
   image: string,
 ): Promise<ProbeFailure | undefined> {
-  const how = { accelerator, cpu, memoryMiB: KERNEL_MEMORY_MIB, timeoutMs: KERNEL_TIMEOUT_MS }
+  const how = {
+    accelerator,
+    cpu,
+    memoryMiB: KERNEL_MEMORY_MIB,
+    timeoutMs: KERNEL_TIMEOUT_MS * SLOWER[accelerator],
+  }
   const drive = `file=${comma(image)},format=raw,if=virtio,snapshot=on`
   return runProbe(programs, how, ['-no-reboot', '-serial', 'stdio', '-monitor', 'none', '-drive', drive])
 }

@@ -36,6 +36,8 @@ export interface MachineHost {
   programs: Programs
   /** The cache, which keeps the result of the KVM probe and records the entries that machines use. */
   cacheFolder: string
+  /** Multiplies the default timeouts of a boot, a command and a shutdown, for a slow or busy host. */
+  timeFactor?: number
 }
 
 /** A virtual machine that runs. */
@@ -50,6 +52,7 @@ export class Machine {
   readonly ports: ReadonlyMap<number, number>
   readonly #emulator: Emulator
   readonly #attached: boolean
+  readonly #timeFactor: number
   #closed = false
 
   private constructor(parts: {
@@ -62,6 +65,7 @@ export class Machine {
     ports: ReadonlyMap<number, number>
     emulator: Emulator
     attached: boolean
+    host: MachineHost
   }) {
     this.name = parts.record.name
     this.folder = parts.folder
@@ -72,6 +76,7 @@ export class Machine {
     this.ports = parts.ports
     this.#emulator = parts.emulator
     this.#attached = parts.attached
+    this.#timeFactor = parts.host.timeFactor ?? 1
     void this.#emulator.ended.then(async ended => {
       if (!this.#closed) await this.console.end(new Error(await explainEnd(this.folder, ended)))
     })
@@ -151,8 +156,13 @@ export class Machine {
       const console = await Console.follow(folder, record.consoleStart)
       // An attached caller runs many commands, so they share a connection. Under TCG each new one costs the guest a
       // second.
-      const ssh = new Ssh(folder, host.programs, { user: 'core', port: sshPort, isShared: attached })
-      return new Machine({ record, folder, accelerator, qmp, console, ssh, ports, emulator, attached })
+      const ssh = new Ssh(
+        folder,
+        host.programs,
+        { user: 'core', port: sshPort, isShared: attached },
+        host.timeFactor,
+      )
+      return new Machine({ record, folder, accelerator, qmp, console, ssh, ports, emulator, attached, host })
     } catch (error) {
       await emulator.kill()
       throw error
@@ -173,8 +183,8 @@ export class Machine {
       const qmp = await QmpClient.connect(join(folder, FILES.visitors), START_TIMEOUT_MS)
       const ports = parseForwards(String(await monitor(qmp, 'info usernet')))
       const console = await Console.follow(folder, record.consoleStart)
-      const ssh = new Ssh(folder, host.programs, { user: 'core', port: record.sshPort })
-      return new Machine({ record, folder, qmp, console, ssh, ports, emulator, attached: false })
+      const ssh = new Ssh(folder, host.programs, { user: 'core', port: record.sshPort }, host.timeFactor)
+      return new Machine({ record, folder, qmp, console, ssh, ports, emulator, attached: false, host })
     } catch (error) {
       emulator.release()
       if (await isRunning(record.process)) throw error
@@ -206,10 +216,13 @@ export class Machine {
     const boot = await this.console.waitBoot(
       count,
       seen => seen.version !== undefined || seen.failure !== undefined,
-      { timeoutMs: options.timeoutMs ?? BOOT_TIMEOUT_MS, what: `end of boot ${count} of ${this.name}` },
+      {
+        timeoutMs: options.timeoutMs ?? BOOT_TIMEOUT_MS * this.#timeFactor,
+        what: `end of boot ${count} of ${this.name}`,
+      },
     )
     if (boot.failure !== undefined) throw new Error(`${this.name}: boot ${count} failed: ${boot.failure}`)
-    if (options.ssh ?? true) await this.ssh.waitReady(SSH_READY_TIMEOUT_MS)
+    if (options.ssh ?? true) await this.ssh.waitReady(SSH_READY_TIMEOUT_MS * this.#timeFactor)
     return boot
   }
 
@@ -267,7 +280,7 @@ export class Machine {
    *
    * @throws TimeoutError when the guest does not
    */
-  async powerdown(timeoutMs: number = POWERDOWN_TIMEOUT_MS): Promise<void> {
+  async powerdown(timeoutMs: number = POWERDOWN_TIMEOUT_MS * this.#timeFactor): Promise<void> {
     await this.qmp.execute('system_powerdown')
     await within(this.ended, timeoutMs, `shutdown of ${this.name}`)
     await this.#recordStop()

@@ -66,11 +66,13 @@ export class Ssh {
   readonly #folder: string
   readonly #programs: Programs
   readonly #target: SshTarget
+  readonly #timeoutMs: number
 
-  constructor(folder: string, programs: Programs, target: SshTarget) {
+  constructor(folder: string, programs: Programs, target: SshTarget, timeFactor = 1) {
     this.#folder = folder
     this.#programs = programs
     this.#target = target
+    this.#timeoutMs = EXEC_TIMEOUT_MS * timeFactor
   }
 
   /** The `ssh` to spawn in the machine's folder; for a terminal or for streams of one's own. */
@@ -89,7 +91,10 @@ export class Ssh {
     forgetReplacedHostKey(this.#folder)
     const target = { ...this.#target, user: options.user ?? this.#target.user }
     const program = this.#programs.command('ssh', sshArguments(target, command, false))
-    return await runProgram(program, this.#folder, options)
+    return await runProgram(program, this.#folder, {
+      ...options,
+      timeoutMs: options.timeoutMs ?? this.#timeoutMs,
+    })
   }
 
   /**
