@@ -29,8 +29,8 @@ const FLEETCTL = ['--disable-warning=ExperimentalWarning', programFile('fleetctl
 const BUSY: readonly Phase[] = ['preparing', 'rolling', 'watching', 'returning', 'removing']
 /** A service gets ten minutes to pass, and an app has several. */
 const ROLLOUT_MS_MAX = 3_600_000
-/** RFC 6761 keeps these names out of the public DNS. */
-const RESERVED = /(^|\.)(test|example|invalid|localhost)$/
+/** RFC 6761 reserves these names, so none can point to a cluster. */
+const RESERVED = /(^|\.)(test|example(\.(com|net|org))?|invalid|localhost)$/
 
 async function handOver(
   program: string,

@@ -81,7 +81,7 @@ export const START: Script = script('starting the builder', sh`systemctl start -
 /** It shows the run's lines as errors, and then prints the report. The run goes on if the connection breaks. */
 export const RUN: Script = script(
   'running the builder',
-  sh`journalctl --follow --lines=0 --output=cat _SYSTEMD_UNIT=${UNIT} >&2 &
+  sh`journalctl --follow --lines=0 --output=cat _SYSTEMD_UNIT=${UNIT} _TRANSPORT=stdout >&2 &
 trap "kill $!" EXIT
 systemctl start ${UNIT} 2> /dev/null || :
 journalctl --sync

@@ -23,6 +23,6 @@ export function corrupt(path: string, offset: number, why: string): DiskError {
   return problem(
     'ECORRUPT',
     `${path} is corrupt at byte ${offset}: ${why}; this member cannot be trusted any more: ` +
-      'remove it from the cluster, delete its data directory and add it again, or restore a backup',
+      'remove it from the cluster, move its data directory aside and add it again, or restore a backup',
   )
 }

@@ -73,7 +73,7 @@ export class DataFolder {
     if (existsSync(join(member, 'snap', 'db')))
       throw new UserError(
         `${member} was written by another etcd, whose files this one does not read`,
-        'copy its keys with etcdctl from a running member, or give another --data-dir',
+        'restore a snapshot of it, copy its keys with etcdctl from a running member, or give another --data-dir',
       )
     const wal = await namesIn(this.walFolder)
     const isMember = wal.some(file => file.endsWith('.wal')) || existsSync(join(member, ORIGIN_FILE))
