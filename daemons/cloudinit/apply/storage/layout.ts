@@ -20,6 +20,9 @@ export interface Layout {
   givenUp: Partition[]
 }
 
+/** `Verdict` says what becomes of an existing partition that an entry names. */
+type Verdict = { action: 'keep' } | { action: 'delete' } | { action: 'refuse'; why: string }
+
 interface Gap {
   start: number
   end: number
@@ -30,48 +33,77 @@ const STATE_MIB = 8192
 
 /** `layOut` decides on the partitions of a disk: docs/disks.md, "Partitions". @throws UserError */
 export function layOut(table: Table, request: Request): Layout {
-  const { device, wipe, isBootDisk } = request
+  const { wipe, isBootDisk } = request
+  // On the boot disk, an entry `root` only says how much room STATE keeps.
   const entries = request.partitions.filter(entry => !(isBootDisk && isRootEntry(entry)))
-  const numbered = new Set(entries.map(({ number }) => number))
-  const after = new Set(wipe ? [] : table.partitions)
-  const found = new Map<PartitionEntry, Partition>()
-  for (const entry of entries) {
-    const old = [...after].find(({ number, label }) =>
-      entry.number === 0 ? label === entry.label && !numbered.has(number) : number === entry.number,
-    )
-    if (old === undefined) continue
-    const difference = differenceOf(entry, old)
-    if (difference === undefined) found.set(entry, old)
-    else if (entry.wipe) after.delete(old)
-    else
-      throw new UserError(
-        `${describePartition(old)} of ${device} ${difference}`,
-        'correct the entry, or set wipePartitionEntry, which destroys the partition and acts once',
-      )
-  }
+
+  // 1. All deletions come first, so that any new partition can have their room and their numbers.
+  const { kept, found } = matchEntries(entries, wipe ? [] : table.partitions, request.device)
+  const numbers = numbersOf(
+    entries.filter(entry => !found.has(entry)),
+    kept,
+  )
+
+  // 2. Missing partitions are created, and those with `resize` grow.
+  const after = new Set(kept)
   const givenUp: Partition[] = []
   // Numbered entries come first, as in Ignition. The boot disk is filled from its end, so there the rest is taken last.
   const rank = ({ number, sizeMiB }: PartitionEntry) => ((isBootDisk ? sizeMiB : number) ? 0 : 1)
-  const numbers = numbersOf(
-    entries.filter(entry => !found.has(entry)),
-    after,
-  )
   for (const entry of entries.filter(one => one.present).sort((a, b) => rank(a) - rank(b))) {
     const old = found.get(entry)
     if (old !== undefined && !entry.resize) continue
+    // A partition that grows counts its own room as free.
     if (old !== undefined) after.delete(old)
     const place = placeOf(entry, old, gapsOf(table, after), table, request)
     const { label = '', guid, typeGuid } = entry
     const made = { ...(old ?? { number: numbers.get(entry)!, label, guid, typeGuid }), ...place }
+    // One that would come out the same is left as it is, even after a wipe, and so keeps its GUID.
     const partition = table.partitions.find(one => isAlike(one, made, entry)) ?? withTail(made, table, entry)
     after.add(partition)
+    // Only a wipe is consent to overwrite whatever a new partition turns out to hold.
     if (old === undefined && (wipe || entry.wipe)) givenUp.push(partition)
   }
+
+  // 3. Data survives in any partition that has the same start and is no smaller, whatever its number or label.
   const all = [...after].sort((a, b) => a.start - b.start)
   const lost = table.partitions.filter(
     old => !all.some(one => one.start === old.start && one.size >= old.size),
   )
   return { after: all, lost, givenUp }
+}
+
+/** `matchEntries` finds the partition of each entry. One that no entry names is kept. @throws UserError */
+function matchEntries(
+  entries: readonly PartitionEntry[],
+  existing: readonly Partition[],
+  device: string,
+): { kept: ReadonlySet<Partition>; found: ReadonlyMap<PartitionEntry, Partition> } {
+  const numbered = new Set(entries.map(({ number }) => number))
+  const kept = new Set(existing)
+  const found = new Map<PartitionEntry, Partition>()
+  for (const entry of entries) {
+    // An entry without a number goes by its label, but cannot take a partition that another names by number.
+    const old = [...kept].find(({ number, label }) =>
+      entry.number === 0 ? label === entry.label && !numbered.has(number) : number === entry.number,
+    )
+    if (old === undefined) continue
+    const verdict = judge(entry, old)
+    if (verdict.action === 'refuse')
+      throw new UserError(
+        `${describePartition(old)} of ${device} ${verdict.why}`,
+        'correct the entry, or set wipePartitionEntry, which destroys the partition and acts once',
+      )
+    if (verdict.action === 'keep') found.set(entry, old)
+    else kept.delete(old)
+  }
+  return { kept, found }
+}
+
+/** A difference may be a typing error, so it deletes the partition only if the entry asks for a wipe. */
+function judge(entry: PartitionEntry, old: Partition): Verdict {
+  const why = differenceOf(entry, old)
+  if (why === undefined) return { action: 'keep' }
+  return entry.wipe ? { action: 'delete' } : { action: 'refuse', why }
 }
 
 function differenceOf(entry: PartitionEntry, old: Partition): string | undefined {

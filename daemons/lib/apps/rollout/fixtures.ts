@@ -1,4 +1,4 @@
-// The two units that run no container.
+// The two fixed units, which run no container: one keeps appd running, and one marks an app's home. This is not test data.
 
 import { parseUnit, serializeUnit } from '../../fleet/unit/file.ts'
 import type { Home } from '../head.ts'

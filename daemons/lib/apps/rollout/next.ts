@@ -1,5 +1,6 @@
 // The roll-out as a state machine: docs/protocols/apps-rollout.md, "Phases".
 
+import type { Head, Home } from '../head.ts'
 import { hasDataAtHome } from '../mounted.ts'
 import { homeUnit, instanceOf } from '../names.ts'
 import { keyOf, type Revision, type Service } from '../revision.ts'
@@ -8,7 +9,7 @@ import { failing, faultOf, STALL_MS_MAX, stallOf, TASK_MS_MAX } from './failure.
 import { settlingHome } from './fixtures.ts'
 import { Vigil } from './healing.ts'
 import { keep, keepUntouched } from './keep.ts'
-import { move, stopsFirst } from './move.ts'
+import { nextMove, stopsFirst } from './move.ts'
 import { doneWith, endedUnits } from './once.ts'
 import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
 import { Timers } from './timers.ts'
@@ -34,6 +35,9 @@ interface Scene {
   units: ReadonlyMap<string, readonly Unit[]>
 }
 
+/** A stage of a phase either needs a decision carried out first, or is finished. */
+type Stage<Result = unknown> = { kind: 'pending'; decision: Decision } | ({ kind: 'finished' } & Result)
+
 /** `next` decides the leader's next move for one app. */
 export function next(app: AppState, view: FleetView, timers: Timers): Decision {
   const { head } = app
@@ -57,42 +61,24 @@ export function waitingFor(app: AppState, view: FleetView): string {
   return next(app, view, new Timers(app, 0)).waiting
 }
 
+/** `prepare` does what is slow or may fail while the old revision still serves. */
 function prepare(scene: Scene, target: Revision): Decision {
-  const { app, view, timers, units } = scene
+  const { app, view, units } = scene
   const { head } = app
-  const wait = (waiting: string, more: Partial<Decision> = {}): Decision =>
-    timers.now - timers.progressAt < (timers.task === 'running' ? TASK_MS_MAX : STALL_MS_MAX)
-      ? { steps: [], waiting, ...more }
-      : failing(app, view, { reason: `it waited too long for ${waiting}` })
+
+  // 1. Data needs a machine, before it can be created.
   const home = head.newHome ?? head.home
-  const isHomeNeeded =
-    head.newHome !== undefined ||
-    head.needsPoint === true ||
-    target.data.some(datum => !head.made.includes(keyOf(datum))) ||
-    target.services.some(({ name, isAtHome }) => isAtHome && head.touched.includes(name))
+  if (target.homeMetadata !== undefined && home === undefined) return chooseHome(scene, target.homeMetadata)
+
+  // 2. The home is asked only if it has work, so that other services can be deployed while it is unreachable.
   let ready = settled(head)
-  if (target.homeMetadata !== undefined && home === undefined) {
-    const steps = settlingHome(app.name, target.homeMetadata, view)
-    const { machineID = '', reason } = view.units.get(homeUnit(app.name)) ?? {}
-    const machine = steps.length === 0 ? view.machines.get(machineID) : undefined
-    if (machine === undefined) return wait(`a home for its data${reason ? `: ${reason}` : ''}`, { steps })
-    return becoming({ ...head, newHome: { id: machine.id, name: machine.name } })
+  if (home !== undefined && hasWorkAtHome(head, target)) {
+    const stage = prepareHome(scene, target, home)
+    if (stage.kind === 'pending') return stage.decision
+    ready = stage.head
   }
-  if ((target.homeMetadata !== undefined || head.needsPoint) && home !== undefined && isHomeNeeded) {
-    const { task } = timers
-    if (typeof task !== 'object') {
-      if (!view.machines.has(home.id)) return wait(`${home.name}, which has its data`)
-      const work = head.needsPoint ? 'images and a point of the data' : 'images and data'
-      return wait(`${work} on ${home.name}`, { task: { kind: 'prepare', home } })
-    }
-    if ('error' in task) return failing(app, view, { reason: task.error, machineId: home.id })
-    const paths = target.data.flatMap(datum => (datum.kind === 'volume' ? [] : [datum.source]))
-    // Work that has filled the old data has to fill the new.
-    if (head.home !== undefined && head.home.id !== home.id && !head.seed?.isRestore) delete ready.done
-    ready = { ...ready, home, made: task.made, dataPaths: [...new Set([...head.dataPaths, ...paths])] }
-    if (task.point !== undefined) ready.point = task.point
-  }
-  // A unit that is left from a failed roll-out, or stopped, would fail this one at once. It gets a fresh start.
+
+  // 3. A unit that is left from a failed roll-out, or stopped, would fail this one at once. It gets a fresh start.
   const touched = target.services.filter(({ name }) => head.touched.includes(name))
   const stale = touched.flatMap(({ name, kind, since }) =>
     (units.get(name) ?? []).filter(
@@ -101,18 +87,80 @@ function prepare(scene: Scene, target: Revision): Decision {
     ),
   )
   const steps = destroying(stale)
-  return steps.length > 0 ? wait('units to stop', { steps }) : becoming({ ...ready, phase: 'rolling' })
+  return steps.length > 0
+    ? waitOrFail(scene, 'units to stop', { steps })
+    : becoming({ ...ready, phase: 'rolling' })
 }
 
-/** `roll` serves `rolling`, `watching` and `returning`. */
+/** `chooseHome` leaves the choice to fleet: the machine that gets the home unit becomes the home. */
+function chooseHome(scene: Scene, metadata: readonly string[]): Decision {
+  const { app, view } = scene
+  const steps = settlingHome(app.name, metadata, view)
+  const { machineID = '', reason } = view.units.get(homeUnit(app.name)) ?? {}
+  // A unit that still has another text was placed by other requirements.
+  const machine = steps.length === 0 ? view.machines.get(machineID) : undefined
+  if (machine === undefined)
+    return waitOrFail(scene, `a home for its data${reason ? `: ${reason}` : ''}`, { steps })
+  return becoming({ ...app.head, newHome: { id: machine.id, name: machine.name } })
+}
+
+function hasWorkAtHome(head: Head, target: Revision): boolean {
+  // The old data is backed up even if the target has none.
+  if (head.needsPoint) return true
+  if (target.homeMetadata === undefined) return false
+  const hasNewData = target.data.some(datum => !head.made.includes(keyOf(datum)))
+  const needsImages = target.services.some(({ name, isAtHome }) => isAtHome && head.touched.includes(name))
+  return head.newHome !== undefined || hasNewData || needsImages
+}
+
+/** `prepareHome` has the home get its images, make a point and create new data. It finishes with a head that records that. */
+function prepareHome(scene: Scene, target: Revision, home: Home): Stage<{ head: Head }> {
+  const { app, view, timers } = scene
+  const { head } = app
+  const { task } = timers
+  if (task === undefined || task === 'running') {
+    if (!view.machines.has(home.id)) return pending(waitOrFail(scene, `${home.name}, which has its data`))
+    const work = head.needsPoint ? 'images and a point of the data' : 'images and data'
+    return pending(waitOrFail(scene, `${work} on ${home.name}`, { task: { kind: 'prepare', home } }))
+  }
+  if ('error' in task) return pending(failing(app, view, { reason: task.error, machineId: home.id }))
+  const paths = target.data.flatMap(datum => (datum.kind === 'volume' ? [] : [datum.source]))
+  const ready = {
+    ...settled(head),
+    home,
+    made: task.made,
+    dataPaths: [...new Set([...head.dataPaths, ...paths])],
+  }
+  // Work that has filled the old data has to fill the new.
+  if (head.home !== undefined && head.home.id !== home.id && !head.seed?.isRestore) delete ready.done
+  if (task.point !== undefined) ready.point = task.point
+  return { kind: 'finished', head: ready }
+}
+
+/** `waitOrFail` bounds each wait of `preparing`. A running task gets longer, since images and data may be large. */
+function waitOrFail({ app, view, timers }: Scene, waiting: string, more: Partial<Decision> = {}): Decision {
+  return timers.now - timers.progressAt < (timers.task === 'running' ? TASK_MS_MAX : STALL_MS_MAX)
+    ? { steps: [], waiting, ...more }
+    : failing(app, view, { reason: `it waited too long for ${waiting}` })
+}
+
+function pending(decision: Decision): Stage<never> {
+  return { kind: 'pending', decision }
+}
+
+/** `roll` serves `rolling`, `watching` and `returning`. The first rule that fits applies. */
 function roll(scene: Scene, target: Revision): Decision {
   const { app, view, timers, units } = scene
   const { head } = app
   const isReturning = head.phase === 'returning'
+
+  // 1. A failed unit fails a roll-out. A rollback has no other revision left, so it keeps trying until it stalls.
   const fault =
     (isReturning ? undefined : faultOf(app, target, view, timers)) ?? stallOf(app, target, view, timers)
   if (fault !== undefined) return failing(app, view, fault)
 
+  // 2. The jobs of an abandoned revision, and dropped services that stop first, may hold data or ports that the target
+  // needs. Other dropped services serve until the app is `running`.
   const wanted = new Map(target.services.map(service => [service.name, service]))
   const isLeaving = (unit: Unit): boolean =>
     (isReturning && versionOf(app, unit)?.kind === 'job') ||
@@ -120,34 +168,53 @@ function roll(scene: Scene, target: Revision): Decision {
   const leaving = [...units.values()].flat().filter(isLeaving)
   if (leaving.length > 0) return { steps: destroying(leaving), waiting: `${leaving[0]!.service} to stop` }
 
+  // 3. Each touched service must be at its version. That holds in `watching` too, where a unit may be lost again.
+  const stage = moveServices(scene, wanted)
+  if (stage.kind === 'pending') return stage.decision
+
+  // 4. A rollback is not watched: its revision is `good` already.
+  const { done = [], ...rest } = head
+  const running = { ...rest, phase: 'running' as const, touched: [], jobsDone: [] }
+  if (isReturning) return becoming({ ...running, ...doneWith(target, done) })
+
+  // 5. A new revision may crash soon after its start, so it must stay healthy for the longest `monitor`.
+  if (head.phase === 'rolling') return becoming({ ...head, phase: 'watching' })
+  const monitorMs = Math.max(0, ...head.touched.map(name => wanted.get(name)?.monitorMs ?? 0))
+  if (timers.now - timers.wellSince < monitorMs) return NOTHING
+
+  // 6. The target becomes `good`. Rolling out the same revision again keeps `before`, to which a rollback goes.
+  const before = head.good === head.target || head.good === 0 ? head.before : head.good
+  const ended = endedUnits(target, view).filter(unit => head.touched.includes(instanceOf(unit)!.service))
+  return becoming({ ...running, good: head.target, before, ...doneWith(target, [...done, ...ended]) })
+}
+
+/** `moveServices` moves the touched services in parallel, each when its dependencies are finished. */
+function moveServices(scene: Scene, wanted: ReadonlyMap<string, Service>): Stage {
+  const { app, view, units } = scene
+  const { head } = app
+  /** The next steps of each service that is not finished. */
   const moves = new Map<string, Step[]>()
   const cleaning: Step[] = []
-  for (const service of target.services.filter(({ name }) => head.touched.includes(name))) {
+  for (const service of [...wanted.values()].filter(({ name }) => head.touched.includes(name))) {
     const own = units.get(service.name) ?? []
     const isJob = service.kind === 'job'
-    if (isJob && (isReturning || head.jobsDone.includes(service.name))) {
+    // A rollback runs no job, and a finished job is destroyed so that fleet does not repeat it.
+    if (isJob && (head.phase === 'returning' || head.jobsDone.includes(service.name))) {
       cleaning.push(...destroying(own))
       continue
     }
-    const steps = move(app, service, own, view)
-    if (steps !== undefined) moves.set(service.name, steps)
-    else if (isJob) return becoming({ ...head, jobsDone: [...head.jobsDone, service.name] })
+    const move = nextMove(app, service, own, view)
+    if (move.kind !== 'finished') moves.set(service.name, move.kind === 'act' ? move.steps : [])
+    // The head records the job before its unit goes, or the next decision would launch it again.
+    else if (isJob) return pending(becoming({ ...head, jobsDone: [...head.jobsDone, service.name] }))
   }
   const waits = (service: Service): boolean =>
     service.dependsOn.some(other => moves.has(other) && !mayBeNeededBy(scene, service, wanted.get(other)!))
   const due = [...moves.keys()].filter(name => !waits(wanted.get(name)!))
   const steps = [...cleaning, ...due.flatMap(name => moves.get(name)!)]
-  if (moves.size > 0 || steps.length > 0) return { steps, waiting: due.join(', ') }
-  const { done = [], ...rest } = head
-  const running = { ...rest, phase: 'running' as const, touched: [], jobsDone: [] }
-  if (isReturning) return becoming({ ...running, ...doneWith(target, done) })
-  if (head.phase === 'rolling') return becoming({ ...head, phase: 'watching' })
-
-  const monitorMs = Math.max(0, ...head.touched.map(name => wanted.get(name)?.monitorMs ?? 0))
-  if (timers.now - timers.wellSince < monitorMs) return NOTHING
-  const before = head.good === head.target || head.good === 0 ? head.before : head.good
-  const ended = endedUnits(target, view).filter(unit => head.touched.includes(instanceOf(unit)!.service))
-  return becoming({ ...running, good: head.target, before, ...doneWith(target, [...done, ...ended]) })
+  return moves.size > 0 || steps.length > 0
+    ? pending({ steps, waiting: due.join(', ') })
+    : { kind: 'finished' }
 }
 
 /**

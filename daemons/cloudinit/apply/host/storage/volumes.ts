@@ -15,7 +15,13 @@ import { examinePartitions } from './partitions.ts'
 import { examineRaid } from './raid.ts'
 import { needTool } from './tools.ts'
 
-type Checked = { effect: string; writes: boolean } | { error: unknown; isSequel: boolean }
+/** A step is `blocked` if its device is missing after another step has failed, which may be the cause. */
+type Checked =
+  | { kind: 'accepted'; effect: string; writes: boolean }
+  | { kind: 'refused'; error: unknown }
+  | { kind: 'blocked'; error: unknown }
+
+type Outcome = 'changed' | 'unchanged' | 'skipped'
 
 const ORDER: readonly Step['kind'][] = ['partitions', 'raid', 'luks', 'filesystem']
 /** The formats that only the full image can make, with their smallest size. */
@@ -56,7 +62,9 @@ export class Volumes {
       if (result !== undefined)
         effects.set(
           step,
-          'effect' in result ? result.effect : `fails: ${describeFailure(result.error) ?? result.error}`,
+          result.kind === 'accepted'
+            ? result.effect
+            : `fails: ${describeFailure(result.error) ?? result.error}`,
         )
       else if (step.kind === 'filesystem' && step.wipe)
         effects.set(step, await foretellWipe(step, target, this.#filesystems))
@@ -73,28 +81,38 @@ export class Volumes {
 
   /** `apply` returns whether a disk changed, or undefined if the step is left out because another has failed. */
   async apply(step: VolumeStep): Promise<boolean | undefined> {
+    const outcome = await this.#apply(step)
+    return outcome === 'skipped' ? undefined : outcome === 'changed'
+  }
+
+  async #apply(step: VolumeStep): Promise<Outcome> {
     const checked = (await this.#results()).get(step)!
-    if ('error' in checked) {
-      if (checked.isSequel) return undefined
-      throw checked.error
-    }
-    if (this.#failed !== undefined && checked.writes) return undefined
+    // The user is told of the cause, and not of each step that depends on it.
+    if (checked.kind === 'blocked') return 'skipped'
+    if (checked.kind === 'refused') throw checked.error
+    // After a failure no disk is changed, since the rest of the plan may be wrong too. What exists is still opened.
+    if (this.#failed !== undefined && checked.writes) return 'skipped'
     try {
+      // Slow disks must leave time for the rest of the configuration.
       if (checked.writes && performance.now() - this.#began > DISKS_MS_MAX)
         throw new UserError('skipped until the next boot: the other disks took too long')
+      // A device that a failed step should have made is not worth waiting for.
       this.#devices.isPatient = this.#failed === undefined
+      // The check could only predict the devices of earlier steps. Now they exist, so the step is decided again.
       const { open, write, record } = await this.#examine(step, this.#devices)
       await open?.()
       if (write !== undefined) {
-        if (this.#failed !== undefined) return undefined
+        if (this.#failed !== undefined) return 'skipped'
+        // A wipe that cannot be recorded would act again at the next boot, so a full STATE must fail here.
         await this.#marks!.save()
         await write()
       }
       // A wipe that kept the table must still count when the array on it is made.
       if (this.#failed === undefined || step.kind !== 'partitions') await record?.()
-      return write !== undefined
+      return write === undefined ? 'unchanged' : 'changed'
     } catch (error) {
-      if (error instanceof Missing && this.#failed !== undefined) return undefined
+      // The step is blocked by a failure that the check did not foresee.
+      if (error instanceof Missing && this.#failed !== undefined) return 'skipped'
       this.#failed ??= step
       throw error
     }
@@ -104,8 +122,8 @@ export class Volumes {
   async whyNot(step: FilesystemStep): Promise<unknown> {
     const checked = (await this.#results()).get(step)
     if (checked === undefined || this.#failed === undefined) return undefined
-    if ('error' in checked ? !checked.isSequel : !checked.writes)
-      return 'error' in checked ? checked.error : undefined
+    if (checked.kind === 'refused') return checked.error
+    if (checked.kind === 'accepted' && !checked.writes) return undefined
     return new UserError(`${step.device} is left out, because ${this.#failed.origin.path} has failed`)
   }
 
@@ -132,10 +150,10 @@ export class Volumes {
         const { effect, open, write } = await this.#examine(step, devices)
         // Opening shows the later steps what is inside.
         if (!isDry) await open?.()
-        results.set(step, { effect, writes: write !== undefined })
+        results.set(step, { kind: 'accepted', effect, writes: write !== undefined })
       } catch (error) {
-        const isSequel = error instanceof Missing && this.#failed !== undefined && step.kind !== 'partitions'
-        results.set(step, { error, isSequel })
+        const isBlocked = error instanceof Missing && this.#failed !== undefined && step.kind !== 'partitions'
+        results.set(step, { kind: isBlocked ? 'blocked' : 'refused', error })
         this.#failed ??= step
         devices.isPatient = false
       }
@@ -160,12 +178,12 @@ export class Volumes {
     const { held, bytes = Number.POSITIVE_INFINITY } = device
     if (held === undefined) {
       const effect = step.wipe ? await foretellWipe(step, target, this.#filesystems) : 'kept, if it is there'
-      return { effect, writes: true }
+      return { kind: 'accepted', effect, writes: true }
     }
     const verdict = await judgeFilesystem(step, held, target, this.#filesystems)
     if (verdict.action === 'refuse') throw new UserError(verdict.why)
     const effect = describeVerdict(verdict, held)
-    if (verdict.action === 'keep') return { effect, writes: device.block === undefined }
+    if (verdict.action === 'keep') return { kind: 'accepted', effect, writes: device.block === undefined }
     await needDataDevice(step.device, device.node, target)
     const mibMin = MIB_MIN[step.format]
     if (mibMin !== undefined) await needTool(`mkfs.${step.format}`, target)
@@ -173,6 +191,6 @@ export class Volumes {
       throw new UserError(
         `${step.device} has ${Math.floor(bytes / MIB)} MiB, and ${step.format} needs ${mibMin}`,
       )
-    return { effect, writes: true }
+    return { kind: 'accepted', effect, writes: true }
   }
 }
