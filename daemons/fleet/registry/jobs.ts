@@ -9,6 +9,7 @@ import {
 } from '#lib/fleet/registry/job.ts'
 import type { Keys } from '#lib/fleet/registry/keys.ts'
 import { Texts } from '#lib/fleet/registry/texts.ts'
+import { Turns } from '#lib/turns.ts'
 import { Mirror, type MirrorOptions, type OnChange } from './mirror.ts'
 
 /** The keys of a job that only report results. */
@@ -30,7 +31,7 @@ export class Jobs {
   readonly #deciders = new Set<OnChange>()
   // Groups that changed since the last refresh; undefined means all.
   #dirty: Set<string> | undefined = undefined
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #turns = new Turns()
   #isWiped = false
 
   constructor(keys: Keys, options: Omit<MirrorOptions, 'directory'>) {
@@ -113,9 +114,7 @@ export class Jobs {
    */
   refresh(signal?: AbortSignal): Promise<void> {
     // Engine, agent and API call this at any time. Calls run in turn, so that none misses changes that another took.
-    const turn = this.#turn.then(() => this.#refresh(signal))
-    this.#turn = turn.catch(() => undefined)
-    return turn
+    return this.#turns.take(() => this.#refresh(signal))
   }
 
   async #refresh(signal: AbortSignal | undefined): Promise<void> {

@@ -26,6 +26,7 @@ import { stat } from 'node:fs/promises'
 import type { Server, Socket } from 'node:net'
 import { join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { Turns } from '#lib/turns.ts'
 import { TimeoutError } from '../../machine/host/deadline.ts'
 import { formatMac, parseIpv4 } from '../address.ts'
 import { type PortStatus, portsOf, type Request, type SwitchStatus } from '../control.ts'
@@ -69,8 +70,8 @@ export class Switch {
   readonly #look: NodeJS.Timeout
   #control: ControlServer | undefined
   #timer: { dueMs: number; handle: NodeJS.Timeout } | undefined
-  /** The request that is being done: the next one begins when it is over. */
-  #turn: Promise<unknown> = Promise.resolve()
+  /** Requests are handled one at a time. */
+  readonly #turns = new Turns()
   #stopping: Promise<void> | undefined
   #end: () => void = () => undefined
 
@@ -117,7 +118,7 @@ export class Switch {
    * @throws UserError when it cannot be; then nothing has changed
    */
   async handle(request: Request): Promise<object> {
-    return await this.#inTurn(() => this.#do(request))
+    return await this.#turns.take(() => this.#do(request))
   }
 
   async #do(request: Request): Promise<object> {
@@ -191,14 +192,8 @@ export class Switch {
 
   /** Ends all connections and takes the sockets away. */
   async stop(): Promise<void> {
-    this.#stopping ??= this.#inTurn(() => this.#stop())
+    this.#stopping ??= this.#turns.take(() => this.#stop())
     await this.#stopping
-  }
-
-  async #inTurn<T>(act: () => Promise<T>): Promise<T> {
-    const turn = this.#turn.then(act)
-    this.#turn = turn.catch(() => undefined)
-    return await turn
   }
 
   async #stop(): Promise<void> {

@@ -10,6 +10,7 @@ import type { HeldBody, LayersBody } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { Wakeup } from '#lib/time/wakeup.ts'
+import { Turns } from '#lib/turns.ts'
 import type { SentImages } from '../../docker/host/sent.ts'
 import type { AppStore } from '../../store/store.ts'
 import type { FleetView } from '../../world.ts'
@@ -36,7 +37,7 @@ export class Courier {
   readonly #options: CourierOptions
   readonly #fetches = new Map<string, Promise<void>>()
   /** Each image is written to disk first, so they go one at a time. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #turns = new Turns()
 
   constructor(options: CourierOptions) {
     this.#options = options
@@ -81,9 +82,7 @@ export class Courier {
       const sent = await sendImage(image, reference, receiver)
       if (sent) log(`sent ${reference} to ${to.name}: ${sent.layers} of ${image.layers.length} layers`)
     }
-    const turn = this.#turn.then(send)
-    this.#turn = turn.catch(() => {})
-    await turn
+    await this.#turns.take(send)
   }
 
   /** Fetches the images of all revisions in use, so that a unit can start here when their other machines are gone. */

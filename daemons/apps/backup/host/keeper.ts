@@ -8,12 +8,13 @@ import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { Turns } from '#lib/turns.ts'
 import { Lease } from '../../leader/lease.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
 import type { Places } from './places.ts'
 import type { Shelf } from './shelf.ts'
-import { problemOf, reasonOf, Turns } from './work.ts'
+import { problemOf, reasonOf } from './work.ts'
 
 export const DAY_MINUTES = 24 * 60
 const RETRY_MINUTES = 5

@@ -7,6 +7,7 @@ import { policyOf } from '#lib/apps/backup/settings.ts'
 import type { Point } from '#lib/apps/backup/shapes.ts'
 import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
+import { Turns } from '#lib/turns.ts'
 import type { Failed, Made, PointOrder } from '../worker/orders.ts'
 import { contentsOf } from './contents.ts'
 import type { Context, Progress } from './context.ts'
@@ -14,7 +15,7 @@ import { saveImages } from './images.ts'
 import type { Job, Jobs } from './jobs.ts'
 import type { Opened } from './keeper.ts'
 import type { Places } from './places.ts'
-import { problemOf, reasonOf, runWorker, Turns } from './work.ts'
+import { problemOf, reasonOf, runWorker } from './work.ts'
 
 /** A backup machine may be away this long before another is chosen. It may only be restarting. */
 const AWAY_MINUTES_MAX = 30

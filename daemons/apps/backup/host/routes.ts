@@ -17,6 +17,7 @@ import {
 } from '#lib/apps/backup/shapes.ts'
 import { backupsOf } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
+import { Turns } from '#lib/turns.ts'
 import { allApps } from '../../api/host/apps.ts'
 import type { Route } from '../../api/host/server.ts'
 import { Refusal } from '../../api/refusal.ts'
@@ -28,7 +29,6 @@ import { CLUSTER } from './places.ts'
 import { machineNamed, Planner } from './planner.ts'
 import { Recovery } from './recover.ts'
 import { caughtUp, type Engine, posted } from './site-routes.ts'
-import { Turns } from './work.ts'
 
 /** `clientRoutes` returns the API for clients. */
 export function clientRoutes(engine: Engine): Route[] {

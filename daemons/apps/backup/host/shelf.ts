@@ -12,12 +12,13 @@ import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
+import { Turns } from '#lib/turns.ts'
 import type { Exchange } from '../../api/host/exchange.ts'
 import { Refusal } from '../../api/refusal.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
 import { BACKUPS_FOLDER, folderOf, type Places } from './places.ts'
-import { RUN_FOLDER, Turns } from './work.ts'
+import { RUN_FOLDER } from './work.ts'
 
 const FILE =
   /^\/v1\/repositories(\/(?:cluster|apps\/[a-z0-9][\w-]*(?:\.app)?)\/(?:config|(data|index|keys|locks|snapshots)\/(?:[0-9a-f]{64})?))$/

@@ -6,6 +6,7 @@ import type { Service } from '#lib/apps/revision.ts'
 import { DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { Turns } from '#lib/turns.ts'
 import type { ContainerRequest } from '../../docker/shapes.ts'
 import { Copies } from '../../units/host/copies.ts'
 import { Inside } from '../../units/host/kernel.ts'
@@ -17,7 +18,7 @@ import type { Context, Progress } from './context.ts'
 import { getImage } from './images.ts'
 import { DAY_MINUTES, type Keeper } from './keeper.ts'
 import type { Scratch, Unpacked } from './scratch.ts'
-import { problemOf, reasonOf, Turns } from './work.ts'
+import { problemOf, reasonOf } from './work.ts'
 
 const TEST_DAYS = 7
 /** Beyond its start period, a service gets this long to recover its data and pass. */

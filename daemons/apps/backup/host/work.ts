@@ -7,6 +7,8 @@ import { SiteAway } from '../../world.ts'
 import { ORDER_FILE, type Order, PROGRESS_FILE, RESULT_FILE, type Results } from '../worker/orders.ts'
 import type { Context, Progress } from './context.ts'
 
+export { Turns } from '#lib/turns.ts'
+
 /** It is in memory, and only root can enter. No app's name begins with a dot. */
 export const RUN_FOLDER = '/run/apps/.backup'
 const PROGRESS_MS = 10_000
@@ -43,17 +45,6 @@ export async function runWorker<Kind extends Order['kind']>(
   } finally {
     clearInterval(timer)
     await clear()
-  }
-}
-
-/** `Turns` runs one piece of work after the other. */
-export class Turns {
-  #last: Promise<unknown> = Promise.resolve()
-
-  take<T>(work: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(work)
-    this.#last = turn.catch(() => {})
-    return turn
   }
 }
 

@@ -11,6 +11,7 @@ import { isWithin } from '#lib/apps/translate/paths.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
+import { KeyedTurns } from '#lib/turns.ts'
 import { judgeDeletion } from '../deletion.ts'
 import type { User } from '../owners.ts'
 import { APP_LABEL, folderOf, type Volumes } from '../volumes.ts'
@@ -42,8 +43,8 @@ export class AppData {
   readonly #options: DataOptions
   readonly #uploads: Uploads
   readonly #ledgers: Ledgers
-  /** By app, the end of its last change. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  /** The changes of one app take turns. */
+  readonly #turns = new KeyedTurns()
 
   constructor(options: DataOptions) {
     this.#options = options
@@ -65,7 +66,7 @@ export class AppData {
     if (early !== undefined) throw new UserError(`${early} has not been made yet on ${name}`)
     await this.#require(app, keys)
     // Data of an older release has no record yet. A start waits for no other change, and a full disk does not stop it.
-    if (this.#turns.has(app)) return
+    if (this.#turns.isBusy(app)) return
     await this.inTurn(app, () => this.#recordDisks(app, keys)).catch((error: Error) =>
       this.#options.log(`${app}: cannot update its ledger: ${error.message}`),
     )
@@ -84,7 +85,7 @@ export class AppData {
       if (seed?.isRestore !== true) await this.#requireDisks(revision.app, fresh.map(keyOf))
       if (seed === undefined) await this.#requireReadPaths(revision, fresh)
       const ledger = await this.reserve(revision.app, fresh)
-      if (seed !== undefined && fresh.length > 0) await this.#sow(revision, made, seed, ledger)
+      if (seed !== undefined && fresh.length > 0) await this.#seed(revision, made, seed, ledger)
       for (const datum of fresh) {
         if (datum.kind === 'volume') continue
         if (!(await isThere(root + datum.path))) {
@@ -279,8 +280,8 @@ export class AppData {
     if (folder !== undefined) await mkdir(folder, { recursive: true })
   }
 
-  /** `#sow` fills new data from an archive. All of it is on disk before any of it gets its name. */
-  async #sow(revision: Revision, made: readonly string[], seed: Seed, ledger: Ledger): Promise<void> {
+  /** `#seed` fills new data from an archive. All of it is on disk before any of it gets its name. */
+  async #seed(revision: Revision, made: readonly string[], seed: Seed, ledger: Ledger): Promise<void> {
     const { machine, fetchUpload, log } = this.#options
     let { staged } = ledger
     if (staged?.upload !== seed.upload) {
@@ -321,11 +322,7 @@ export class AppData {
 
   /** Runs a change of an app's data or ledger when the earlier ones have ended. */
   inTurn<T>(app: string, work: () => Promise<T>): Promise<T> {
-    const turn = (this.#turns.get(app) ?? Promise.resolve()).then(work, work)
-    this.#turns.set(app, turn)
-    const forget = (): void => void (this.#turns.get(app) === turn && this.#turns.delete(app))
-    turn.then(forget, forget)
-    return turn
+    return this.#turns.take(app, work)
   }
 }
 

@@ -1,5 +1,6 @@
 import { sentParts } from '#lib/apps/images/image.ts'
 import { normalName, parseReference } from '#lib/apps/images/reference.ts'
+import { KeyedTurns } from '#lib/turns.ts'
 import { pinned } from '../image.ts'
 import { adoptable, markedIn, markOf, mayMark } from '../marks.ts'
 import type { Docker } from './docker.ts'
@@ -11,7 +12,7 @@ export class PulledImages {
   readonly #records: ImageRecords
   readonly #planMs: number
   /** By repository. Work on one takes turns, or it would take the names of an unfinished pull for the user's. */
-  readonly #turns = new Map<string, Promise<unknown>>()
+  readonly #turns = new KeyedTurns()
 
   /** @param planMs how long an image is kept for a plan that is not deployed */
   constructor(docker: Docker, records: ImageRecords, planMs: number) {
@@ -80,17 +81,10 @@ export class PulledImages {
   }
 
   #isFree(name: string): boolean {
-    return !this.#turns.has(parseReference(name).repository)
+    return !this.#turns.isBusy(parseReference(name).repository)
   }
 
   async #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    const { repository } = parseReference(name)
-    const turn = (this.#turns.get(repository) ?? Promise.resolve()).then(work, work)
-    this.#turns.set(repository, turn)
-    try {
-      return await turn
-    } finally {
-      if (this.#turns.get(repository) === turn) this.#turns.delete(repository)
-    }
+    return await this.#turns.take(parseReference(name).repository, work)
   }
 }

@@ -3,6 +3,7 @@ import { dirname } from 'node:path'
 import { describeFailure } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { readIfThere } from '#lib/host/files.ts'
+import { Turns } from '#lib/turns.ts'
 import type { AppStore } from '../../store/store.ts'
 import {
   type Claim,
@@ -30,7 +31,7 @@ export class ImageRecords {
   /** Without one, the records are in memory only. */
   #file: RecordFile | undefined
   #savedText = encodeClaims(this.#claims)
-  #saving = Promise.resolve()
+  readonly #saves = new Turns()
   #hasFailed = false
 
   /** A file that cannot be read must not keep containers from starting. Images without a record are kept longer. */
@@ -99,7 +100,7 @@ export class ImageRecords {
 
   /** It never rejects: on a full disk, removing images matters more than their record. The next change tries again. */
   save(): Promise<void> {
-    this.#saving = this.#saving.then(async () => {
+    return this.#saves.take(async () => {
       const text = encodeClaims(this.#claims)
       if (this.#file === undefined || text === this.#savedText) return
       const { path, log } = this.#file
@@ -113,6 +114,5 @@ export class ImageRecords {
         this.#hasFailed = true
       }
     })
-    return this.#saving
   }
 }

@@ -10,6 +10,7 @@ import { isThere } from '#lib/host/files.ts'
 import { DOCKER_ENV, MESH_SETTINGS } from '#lib/mesh-files.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
+import { KeyedTurns, Turns } from '#lib/turns.ts'
 import type { AppData } from '../../data/host/data.ts'
 import { APP_LABEL } from '../../data/volumes.ts'
 import type { Docker } from '../../docker/host/docker.ts'
@@ -49,9 +50,9 @@ export class Units {
   readonly #clock: Clock
   readonly #users: Users
   /** By unit. Docker may still work on a start that was cancelled when the next one comes. */
-  readonly #creations = new Map<string, Promise<void>>()
+  readonly #creations = new KeyedTurns()
   /** Changes of /run/apps and of networks take turns. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #turns = new Turns()
 
   constructor(options: UnitsOptions) {
     this.#options = options
@@ -62,14 +63,7 @@ export class Units {
 
   /** Creates the unit's container, drained and not yet started. */
   async create(unit: string, progress: Progress, signal: AbortSignal): Promise<void> {
-    const run = () => this.#create(parse(unit), progress, signal)
-    const creation = (this.#creations.get(unit) ?? Promise.resolve()).then(run, run)
-    this.#creations.set(unit, creation)
-    try {
-      await creation
-    } finally {
-      if (this.#creations.get(unit) === creation) this.#creations.delete(unit)
-    }
+    await this.#creations.take(unit, () => this.#create(parse(unit), progress, signal))
   }
 
   async #create(instance: Instance, progress: Progress, signal: AbortSignal): Promise<void> {
@@ -130,7 +124,7 @@ export class Units {
     const [{ app }, { service }] = [instance, copy]
     const user = service.files.length + service.data.length > 0 ? await this.#users.of(service) : undefined
     if (user !== undefined) await data.admit?.(app, service, user)
-    await this.#inTurn(async () => {
+    await this.#turns.take(async () => {
       await this.#copies.write(instance, copy, user)
       const known = new Set((await docker.listNetworks()).map(({ Name }) => Name))
       for (const network of service.networks.filter(one => !known.has(one))) {
@@ -181,7 +175,7 @@ export class Units {
 
   /** Removes what a crash or a removed app has left: its copies with their secrets, containers and network. */
   sweep(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       const { store, docker } = this.#options
       if (store.apps() === undefined) return
       const isRunning = await docker.isRunning()
@@ -267,12 +261,6 @@ export class Units {
       )
     const { home, made } = answer.app.head
     return { service, made, ...(home && { home }) }
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const turn = this.#turn.then(work)
-    this.#turn = turn.catch(() => {})
-    return turn
   }
 }
 

@@ -1,8 +1,8 @@
 import { type FSWatcher, watch } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
+import { Turns } from '#lib/turns.ts'
 import type { Troubles } from '../troubles.ts'
 import { textIn } from './files.ts'
-import { Turns } from './turns.ts'
 
 const FILE = 'active'
 

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
+import { Turns } from '#lib/turns.ts'
 import type { Tool } from '../../kernel/host/tool.ts'
 import {
   type Container,
@@ -16,7 +17,6 @@ import {
 import { reasonOf, type Troubles } from '../troubles.ts'
 import { DockerApi } from './docker.ts'
 import { putFile, textIn } from './files.ts'
-import { Turns } from './turns.ts'
 
 export interface FollowerOptions {
   /** Goes before each path. */

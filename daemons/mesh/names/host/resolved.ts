@@ -2,12 +2,12 @@
 // So other names work while meshd is dead. Any listener on port 53 would keep `docker run -p 53:53/udp` from binding
 // it, so resolved listens on another port, to which the firewall translates.
 
+import { Turns } from '#lib/turns.ts'
 import { DNS_ADDRESS, DNS_PORT } from '../../kernel/firewall.ts'
 import { outputOf, type Tool } from '../../kernel/host/tool.ts'
 import { LINK } from '../../kernel/table.ts'
 import { DOMAIN } from '../name.ts'
 import { putFile, textIn } from './files.ts'
-import { Turns } from './turns.ts'
 
 /** `Resolved` keeps systemd-resolved set up for the mesh's names. */
 export class Resolved {

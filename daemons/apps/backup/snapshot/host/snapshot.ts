@@ -7,6 +7,7 @@ import { describeFailure, UserError } from '#lib/errors.ts'
 import { isThere, unlessAbsent } from '#lib/host/files.ts'
 import { lockFile } from '#lib/host/flock.ts'
 import { runTool, tryTool } from '#lib/host/run.ts'
+import { Turns } from '#lib/turns.ts'
 import { chooseSize, declined, FREE_BYTES_MIN } from '../extents.ts'
 import { mountOf, placeOn } from '../mounts.ts'
 import { isValidStatus, linearTable, originTable, snapshotTable } from '../tables.ts'
@@ -85,7 +86,7 @@ class Snapshot implements StateSnapshot {
   #folder: string
   #phase: 'ready' | 'taken' | 'released' | 'disposed' = 'ready'
   /** Steps run one at a time, so that the watch on the room never removes a device under another step. */
-  #steps: Promise<unknown> = Promise.resolve()
+  readonly #turns = new Turns()
 
   constructor(folder: string, lock: FileHandle, devices: Devices) {
     this.#folder = resolve(folder)
@@ -93,7 +94,7 @@ class Snapshot implements StateSnapshot {
     this.#devices = devices
     // A release that fails here is repeated, and reported, by the disposal.
     const watch = (): void => {
-      if (!hasRoom()) this.#inTurn(() => this.#release()).catch(() => undefined)
+      if (!hasRoom()) this.#turns.take(() => this.#release()).catch(() => undefined)
     }
     this.#timer = setInterval(watch, ROOM_POLL_MS).unref()
   }
@@ -103,7 +104,7 @@ class Snapshot implements StateSnapshot {
   }
 
   take(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       if (this.#phase === 'released') throw new UserError('STATE has no room left for the snapshot')
       if (this.#phase !== 'ready') throw new Error(`the snapshot is ${this.#phase} already`)
       await mkdir(this.#folder, { recursive: true, mode: 0o700 })
@@ -135,7 +136,7 @@ class Snapshot implements StateSnapshot {
   }
 
   isValid(): Promise<boolean> {
-    return this.#inTurn(
+    return this.#turns.take(
       async () =>
         this.#phase === 'taken' &&
         // Under a linear table the snapshot changes with STATE, and its status does not tell.
@@ -146,7 +147,7 @@ class Snapshot implements StateSnapshot {
 
   [Symbol.asyncDispose](): Promise<void> {
     clearInterval(this.#timer)
-    return this.#inTurn(async () => {
+    return this.#turns.take(async () => {
       if (this.#phase === 'disposed') return
       this.#phase = 'disposed'
       await finish(this.#lock)
@@ -164,12 +165,6 @@ class Snapshot implements StateSnapshot {
     if (this.#phase === 'released' || this.#phase === 'disposed') return
     this.#phase = 'released'
     await releaseStore()
-  }
-
-  #inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#steps.then(step)
-    this.#steps = result.catch(() => undefined)
-    return result
   }
 }
 
