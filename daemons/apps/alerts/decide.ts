@@ -90,8 +90,8 @@ const EMPTY: Outbox = { changes: [], dropped: 0, dueIn: 0, failures: 0 }
 function seen(old: Tracked | undefined, trouble: Trouble, { minutes, now }: Look): Tracked | undefined {
   const { kind, source, restartOf } = trouble.alert ?? {}
   // A machine that dies soon after a restart is not away since that restart.
-  const isAnew = old?.opened === undefined && old?.missed !== undefined
-  const notice = noticeOf(trouble, (isAnew ? undefined : old?.notice.since) ?? trouble.since ?? now)
+  const startsOver = old?.opened === undefined && old?.missed !== undefined
+  const notice = noticeOf(trouble, (startsOver ? undefined : old?.notice.since) ?? trouble.since ?? now)
   const base = { notice, ...(source !== undefined && { source }) }
   if (kind === 'effect') return old?.opened && { ...base, waited: old.waited, opened: old.opened }
   if (old?.opened !== undefined) {

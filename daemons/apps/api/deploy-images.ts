@@ -86,7 +86,7 @@ function runningFacts({ name }: ProjectImage, running: Revision | undefined): Im
 async function outcomeOf(
   image: ProjectImage,
   runs: PulledFacts | undefined,
-  looksAnew: boolean,
+  resolvesAgain: boolean,
   { pull, now }: ImageSources,
 ): Promise<Outcome> {
   const isBuilt = image.builders.length > 0
@@ -101,7 +101,7 @@ async function outcomeOf(
       `its pull_policy forbids a pull, and this computer's Docker lacks ${image.name}. Build or load it`,
     )
   const isOld = (now?.() ?? 0) - (runs?.pulledAt ?? 0) >= image.ageMsMax
-  if (runs !== undefined && !looksAnew && !isOld && image.ageMsMax > 0) {
+  if (runs !== undefined && !resolvesAgain && !isOld && image.ageMsMax > 0) {
     // A copy that was sent stays the client's image, so that a rebuild is noticed and no registry replaces it.
     const isClients = isSent(runs) && image.missingDockerfile === undefined
     if (!isClients) return { kind: 'known', facts: runs }
@@ -137,13 +137,13 @@ function unchanged(service: string, facts: ImageFacts, running: Revision | undef
 function remark(
   { name, origin, ageMsMax }: ProjectImage,
   facts: ImageFacts,
-  looksAnew: boolean,
+  resolvesAgain: boolean,
   { notes, reminders }: PlannedImages,
 ): void {
   if (origin !== 'registry') return
   if (!isSent(facts))
     notes.push(`${name} now comes from its registry, in place of the copy that a computer had sent`)
-  else if (!looksAnew && ageMsMax === Number.POSITIVE_INFINITY)
+  else if (!resolvesAgain && ageMsMax === Number.POSITIVE_INFINITY)
     reminders.push(`${name} stays a copy that a computer has sent; --pull asks its registry`)
 }
 

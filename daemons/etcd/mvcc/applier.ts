@@ -47,8 +47,8 @@ export class Applier {
   #revision = 0
   /** The result's ranges and previous values are read. That ends when they get too large. */
   #isAnswered = true
-  /** The rest of the state's burial. */
-  #burying: Sliced<void> | undefined
+  /** The work that is left of the pending delete, `State.burial`. */
+  #tombstones: Sliced<void> | undefined
 
   constructor(state: State, statistics: StoreStatistics, budget: Budget) {
     this.#state = state
@@ -66,17 +66,17 @@ export class Applier {
     return isAwaited && !this.#isAnswered ? TOO_LARGE : result
   }
 
-  /** `slice` goes on with a burial, if there is one. */
+  /** `slice` goes on with a pending delete, if there is one. */
   slice(): void {
     this.#budget.refill()
-    if (this.#burying?.next().done !== true) return
-    this.#burying = undefined
+    if (this.#tombstones?.next().done !== true) return
+    this.#tombstones = undefined
     this.#state.burial = undefined
   }
 
-  /** `finish` ends a burial in one step. */
+  /** `finish` completes a pending delete in one step. */
   finish(): void {
-    while (this.#burying !== undefined) this.slice()
+    while (this.#tombstones !== undefined) this.slice()
   }
 
   #change(change: Change): Result | Status {
@@ -148,7 +148,7 @@ export class Applier {
       const covers = (slot: Slot): boolean => records.key(slot) >= request.key && records.key(slot) < end
       this.#begin(
         { covers },
-        this.#bury(slots, slot => records.key(slot)),
+        this.#appendTombstones(slots, slot => records.key(slot)),
       )
     }
     return { type: 'delete', revision: state.revision, deleted: slots.length, prevKvs }
@@ -160,14 +160,14 @@ export class Applier {
     return this.#isAnswered ? slots.map(slot => records.keyValue(slot)) : []
   }
 
-  #begin(burial: Burial, burying: Sliced<void>): void {
+  #begin(pending: Burial, tombstones: Sliced<void>): void {
     this.#state.revision = this.#revision
-    this.#state.burial = burial
-    this.#burying = burying
+    this.#state.burial = pending
+    this.#tombstones = tombstones
     this.slice()
   }
 
-  *#bury<T>(items: readonly T[], keyOf: (item: T) => Key): Sliced<void> {
+  *#appendTombstones<T>(items: readonly T[], keyOf: (item: T) => Key): Sliced<void> {
     const modRevision = this.#revision
     for (const item of items) {
       if (this.#budget.isSpent) yield
@@ -184,9 +184,9 @@ export class Applier {
     }
   }
 
-  *#burySorted(keys: readonly Key[]): Sliced<void> {
+  *#appendSortedTombstones(keys: readonly Key[]): Sliced<void> {
     const sorted = yield* smallest(keys, keys.length, (a, b) => (a < b ? -1 : 1), this.#budget)
-    yield* this.#bury(sorted, key => key)
+    yield* this.#appendTombstones(sorted, key => key)
   }
 
   #range(request: RangeRequest): RangeResult {
@@ -234,7 +234,10 @@ export class Applier {
     if (keys === undefined) return ERRORS.leaseNotFound
     state.leases.delete(id)
     if (keys.size > 0)
-      this.#begin({ covers: slot => state.records.lease(slot) === id }, this.#burySorted([...keys]))
+      this.#begin(
+        { covers: slot => state.records.lease(slot) === id },
+        this.#appendSortedTombstones([...keys]),
+      )
     return this.#done()
   }
 

@@ -17,7 +17,7 @@ export interface HeldLease {
 /** A `Cursor` returns living records in the order of their revisions, and then `NONE`. */
 export type Cursor = () => Slot
 
-/** A `Burial` is a delete that has taken the current revision, while not all of its records are appended yet. */
+/** A `Burial` is a pending delete: it has taken the current revision, but not all its tombstones are appended yet. */
 export interface Burial {
   /** `covers` tells whether it deletes the key of a put that was current before it. */
   covers(slot: Slot): boolean

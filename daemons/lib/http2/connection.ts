@@ -65,7 +65,7 @@ export class Http2Connection implements ProtocolEvents, Timed {
   readonly #application: Application
   readonly #idleTimeoutMs: number
   readonly #reader = new FrameReader()
-  readonly #conduct: Conduct
+  readonly #floodLimits: Conduct
   readonly #protocol: Protocol
   readonly #openedAt: number
   #busyAt: number
@@ -84,8 +84,8 @@ export class Http2Connection implements ProtocolEvents, Timed {
     this.#around = around
     this.#application = application
     this.#idleTimeoutMs = idleTimeoutMs
-    this.#conduct = new Conduct(around.limits)
-    this.#protocol = new Protocol(around.limits, around.streamBudget, this.#conduct, this)
+    this.#floodLimits = new Conduct(around.limits)
+    this.#protocol = new Protocol(around.limits, around.streamBudget, this.#floodLimits, this)
     this.heardAt = this.#openedAt = this.#busyAt = around.now()
     this.#setDeadline()
     this.flushSoon()
@@ -97,7 +97,7 @@ export class Http2Connection implements ProtocolEvents, Timed {
 
   /** The client has caused enough work for this second. A flush follows when it is over. */
   get isThrottled(): boolean {
-    return this.#conduct.isThrottled
+    return this.#floodLimits.isThrottled
   }
 
   /** `handlers` lists the handlers of the open streams. */
@@ -142,7 +142,7 @@ export class Http2Connection implements ProtocolEvents, Timed {
 
   /** `charge` counts work that a client causes with few bytes, in units of a reset stream. */
   charge(chores: number): void {
-    this.#conduct.addChores(chores)
+    this.#floodLimits.addChores(chores)
   }
 
   accept(stream: Stream, headers: HeaderList): StreamHandler {
@@ -188,18 +188,18 @@ export class Http2Connection implements ProtocolEvents, Timed {
       this.#fail(ERROR.protocol, 'the connection preface did not arrive in time')
     else if (now >= this.#idleDueAt()) this.endSoon()
     else if (now >= this.#keepaliveDueAt()) this.#keepAlive(now)
-    this.#conduct.advance(now)
+    this.#floodLimits.advance(now)
     this.flush()
     this.#setDeadline()
   }
 
   #mayRead(): boolean {
     const isClogged = this.#protocol.sender.controlFrames >= this.#around.limits.controlFramesMax
-    return !isClogged && !this.#conduct.isThrottled && this.#lingersUntil === undefined
+    return !isClogged && !this.#floodLimits.isThrottled && this.#lingersUntil === undefined
   }
 
   #read(now: number): void {
-    this.#conduct.advance(now)
+    this.#floodLimits.advance(now)
     this.#willFlush = true
     if (!this.isIdle) this.#busyAt = now
     try {
@@ -243,7 +243,7 @@ export class Http2Connection implements ProtocolEvents, Timed {
   }
 
   #setDeadline(): void {
-    const throttleEndsAt = this.#conduct.isThrottled ? this.#conduct.secondEndsAt : NEVER
+    const throttleEndsAt = this.#floodLimits.isThrottled ? this.#floodLimits.secondEndsAt : NEVER
     const at =
       this.#lingersUntil ??
       Math.min(this.#prefaceDueAt(), this.#idleDueAt(), this.#keepaliveDueAt(), throttleEndsAt)

@@ -47,7 +47,7 @@ export class Protocol implements StreamOwner {
   isEstablished = false
   readonly #limits: Http2Limits
   readonly #budget: Budget
-  readonly #conduct: Conduct
+  readonly #floodLimits: Conduct
   readonly #events: ProtocolEvents
   readonly #blocks: HeaderBlocks
   #highestId = 0
@@ -62,7 +62,7 @@ export class Protocol implements StreamOwner {
   constructor(limits: Http2Limits, budget: Budget, conduct: Conduct, events: ProtocolEvents) {
     this.#budget = budget
     this.#limits = limits
-    this.#conduct = conduct
+    this.#floodLimits = conduct
     this.#events = events
     this.#blocks = new HeaderBlocks(limits)
     const streamsMax = Math.min(limits.streamsMax, WINDOW_MAX)
@@ -89,7 +89,7 @@ export class Protocol implements StreamOwner {
     else if (type === FRAME.settings) this.#takeSettings(reader)
     else if (type === FRAME.pushPromise) throw new ConnectionError(ERROR.protocol, 'a client cannot push')
     // PRIORITY and unknown types mean nothing here. Neither does GOAWAY, since the server opens no streams.
-    else this.#conduct.addChores(1)
+    else this.#floodLimits.addChores(1)
   }
 
   /** `goAway` tells the client that no further stream will be served. */
@@ -128,7 +128,7 @@ export class Protocol implements StreamOwner {
   }
 
   #refuse(id: number, code: number): void {
-    this.#conduct.addChores(1)
+    this.#floodLimits.addChores(1)
     this.send(numberFrame(FRAME.reset, id, code))
   }
 
@@ -168,7 +168,7 @@ export class Protocol implements StreamOwner {
     if (headers === undefined) {
       if (!this.#budget.allows(this.#blockBytes))
         throw new ConnectionError(ERROR.enhanceYourCalm, 'no memory is left for a header block')
-      if (reader.start === reader.end) this.#conduct.addOddity()
+      if (reader.start === reader.end) this.#floodLimits.addOddity()
       return
     }
     if (id > this.#highestId && (id & 1) === 1) {
@@ -180,7 +180,7 @@ export class Protocol implements StreamOwner {
     const areTrailers = headers.isTrailers && this.#blocks.endsStream
     if (stream === undefined) {
       if (!areTrailers) throw new ConnectionError(ERROR.protocol, `stream ${id} is closed`)
-      this.#conduct.addChores(1)
+      this.#floodLimits.addChores(1)
     } else if (stream.isRequestEnded) this.reset(stream, ERROR.streamClosed)
     else if (areTrailers) this.#endRequest(stream)
     else this.reset(stream, ERROR.protocol)
@@ -191,7 +191,7 @@ export class Protocol implements StreamOwner {
     const weight = STREAM_BYTES + Math.min(headers.size, headerListBytesMax)
     const isFull =
       (streamsMax > 0 && this.streams.size >= streamsMax) || !this.#budget.allows(this.#heldBytes, weight)
-    if (this.isGoingAway) this.#conduct.addChores(1)
+    if (this.isGoingAway) this.#floodLimits.addChores(1)
     else if (!headers.isRequest && !headers.isTooLarge) this.#refuse(id, ERROR.protocol)
     else if (isFull) this.#refuse(id, ERROR.refusedStream)
     else {
@@ -212,13 +212,13 @@ export class Protocol implements StreamOwner {
   #takeData({ streamId, flags, length, bytes, start, end }: FrameReader): void {
     const stream = this.#find(streamId)
     const isLast = (flags & FLAG.endStream) !== 0
-    if (start === end && !isLast) this.#conduct.addOddity()
+    if (start === end && !isLast) this.#floodLimits.addOddity()
     this.#receivedBytes += length
     if (this.#receivedBytes >= REFILL_BYTES) {
       this.send(numberFrame(FRAME.windowUpdate, 0, this.#receivedBytes))
       this.#receivedBytes = 0
     }
-    if (stream === undefined) this.#conduct.addChores(1)
+    if (stream === undefined) this.#floodLimits.addChores(1)
     else if (stream.isRequestEnded) this.reset(stream, ERROR.streamClosed)
     else if (length > stream.receiveWindow) this.reset(stream, ERROR.flowControl)
     else {
@@ -230,7 +230,7 @@ export class Protocol implements StreamOwner {
 
   #takeReset({ streamId }: FrameReader): void {
     const stream = this.#find(streamId)
-    this.#conduct.addChores(1)
+    this.#floodLimits.addChores(1)
     if (stream !== undefined) this.#abort(stream)
   }
 
@@ -243,7 +243,7 @@ export class Protocol implements StreamOwner {
       return
     }
     const stream = this.#find(streamId)
-    if (stream === undefined) this.#conduct.addChores(1)
+    if (stream === undefined) this.#floodLimits.addChores(1)
     else if (increment === 0) this.reset(stream, ERROR.protocol)
     else if (stream.sendWindow + increment > WINDOW_MAX) this.reset(stream, ERROR.flowControl)
     else this.#widen(stream, increment)
@@ -256,16 +256,16 @@ export class Protocol implements StreamOwner {
 
   #takePing({ flags, bytes, start, end }: FrameReader, now: number): void {
     if ((flags & FLAG.ack) !== 0) {
-      this.#conduct.addChores(1)
+      this.#floodLimits.addChores(1)
       return
     }
-    this.#conduct.addPing(now, this.sender.hasAnswered, this.streams.size > 0)
+    this.#floodLimits.addPing(now, this.sender.hasAnswered, this.streams.size > 0)
     this.sender.hasAnswered = false
     this.send(frame(FRAME.ping, FLAG.ack, 0, bytes.subarray(start, end)))
   }
 
   #takeSettings({ flags, bytes, start, end }: FrameReader): void {
-    this.#conduct.addOddity()
+    this.#floodLimits.addOddity()
     if ((flags & FLAG.ack) !== 0) return
     let window = this.#initialSendWindow
     for (let at = start; at < end; at += 6) {
@@ -282,7 +282,7 @@ export class Protocol implements StreamOwner {
 
   #shiftWindows(bytes: number): void {
     this.#initialSendWindow += bytes
-    this.#conduct.addChores(this.streams.size >> 4)
+    this.#floodLimits.addChores(this.streams.size >> 4)
     for (const stream of this.streams.values()) {
       if (stream.sendWindow + bytes > WINDOW_MAX) throw windowTooLarge()
       this.#widen(stream, bytes)

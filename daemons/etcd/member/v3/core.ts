@@ -38,7 +38,7 @@ export class V3Core {
   readonly leases: Leases
   readonly #whole: Whole
   readonly #options: FullOptions
-  readonly #reign: Reign
+  readonly #leaderTerm: Reign
   readonly #hashes: Hashes
   readonly #compactor: Compactor | undefined
   readonly #quota: Quota
@@ -64,7 +64,7 @@ export class V3Core {
     const reign = new Reign({ raft, moment, barriers })
     this.#whole = whole
     this.#options = options
-    this.#reign = reign
+    this.#leaderTerm = reign
     this.writes = new Writes(whole, options, proposer, barriers)
     this.asks = new Asks({ id, raft, moment, effects, electionMs, random, serve: this.#serve })
     this.leases = new Leases({
@@ -150,7 +150,7 @@ export class V3Core {
   /** `applied` runs at the end of each turn. */
   applied(): void {
     this.leases.follow()
-    this.#reign.applied()
+    this.#leaderTerm.applied()
     if (this.#awaiting.length === 0) return
     const { appliedIndex } = this.#whole.raft
     const awaiting = this.#awaiting
@@ -175,7 +175,7 @@ export class V3Core {
     if (topic === 'renew') this.leases.renew(values, reply)
     else if (topic === 'timeToLive') this.leases.timeToLive(values, reply)
     else if (topic === 'hash') this.#hashes.serve(values, reply)
-    else servePromotion(this.#whole, this.#reign, this.#options.strictReconfig, values, reply)
+    else servePromotion(this.#whole, this.#leaderTerm, this.#options.strictReconfig, values, reply)
   }
 
   /** The table is compared, because alarms also arrive with snapshots, and outlast a restart. */
@@ -204,7 +204,10 @@ export class V3Core {
     const { moment, machine, effects } = this.#whole
     const { store } = machine.v3
     const revision = this.#compactor?.due(moment.nowMs, store.revision) ?? 0
-    if (revision <= Math.max(store.compactRevision, 0) || !this.#reign.propose({ type: 'compact', revision }))
+    if (
+      revision <= Math.max(store.compactRevision, 0) ||
+      !this.#leaderTerm.propose({ type: 'compact', revision })
+    )
       return
     this.#compactor!.compacted(moment.nowMs)
     effects.lines.push(`compacting automatically to revision ${revision}`)
@@ -215,7 +218,7 @@ export class V3Core {
     const { corruptCheckMs } = this.#options
     const isDue =
       this.#owesComparison || (corruptCheckMs > 0 && moment.nowMs - this.#comparedMs >= corruptCheckMs)
-    if (!isDue || this.#isComparing || this.#reign.term === 0) return
+    if (!isDue || this.#isComparing || this.#leaderTerm.term === 0) return
     this.#owesComparison = false
     this.#isComparing = true
     this.#comparedMs = moment.nowMs
