@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { parseJson } from '#lib/text/json.ts'
 
 /**
@@ -25,7 +26,7 @@ const FRUGAL_FLAGS =
  */
 export function parsePrograms(text: string, file: string): Programs {
   const value = parseJson(text, file)
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+  if (!isObject(value)) {
     throw new UserError(`${file}: must be an object of program names and modules`)
   }
   const programs = new Map<string, string>()

@@ -2,6 +2,7 @@
 
 import { stringify } from 'yaml'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { readYamlSettings, type YamlValue } from '#lib/text/yaml-values.ts'
 import { ETCD_SETTINGS } from './etcd.ts'
 import type { Login } from './logins.ts'
@@ -139,14 +140,14 @@ function readAddition(file: string, text: string): Fields {
     )
   const { value } = readYamlSettings(text, (line, message) => new UserError(`${file}:${line}: ${message}`))
   if (value === null || value === '') return {}
-  if (isFields(value)) return value
+  if (isObject(value)) return value
   throw new UserError(`${file}: a cloud-config must be a map of keys`)
 }
 
 /** `merge` lays a value over another. Items of lists that have one name, such as units, merge too. */
 function merge(below: YamlValue, above: YamlValue, path: string, onClash: (path: string) => void): YamlValue {
   if (above === '') return below
-  if (isFields(below) && isFields(above)) {
+  if (isObject(below) && isObject(above)) {
     const merged = new Map(Object.entries(below))
     for (const [key, value] of Object.entries(above)) {
       const same = [...merged.keys()].find(other => other.replaceAll('-', '_') === key.replaceAll('-', '_'))
@@ -155,11 +156,11 @@ function merge(below: YamlValue, above: YamlValue, path: string, onClash: (path:
     }
     return Object.fromEntries(merged)
   }
-  if (Array.isArray(below) && !isFields(above)) {
+  if (Array.isArray(below) && !isObject(above)) {
     const merged = [...below]
     for (const item of Array.isArray(above) ? above : [above]) {
-      const name = isFields(item) ? item.name : undefined
-      const at = name === undefined ? -1 : below.findIndex(other => isFields(other) && other.name === name)
+      const name = isObject(item) ? item.name : undefined
+      const at = name === undefined ? -1 : below.findIndex(other => isObject(other) && other.name === name)
       if (at < 0) merged.push(item)
       else merged[at] = merge(merged[at]!, item, `${path}[${name}]`, onClash)
     }
@@ -172,12 +173,8 @@ function merge(below: YamlValue, above: YamlValue, path: string, onClash: (path:
 function pathsOf(fields: Fields): string[] {
   return Object.entries(fields).flatMap(([key, value]) => [
     key,
-    ...(isFields(value) ? pathsOf(value).map(path => `${key}.${path}`) : []),
+    ...(isObject(value) ? pathsOf(value).map(path => `${key}.${path}`) : []),
   ])
-}
-
-function isFields(value: YamlValue | null | undefined): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** Every value is text, so `0644` and `off` stay as they were written. */
@@ -209,14 +206,14 @@ export function contentsOf(text: string): Contents {
     if (!(error instanceof UserError)) throw error
   }
   const { coreos, ssh_authorized_keys: logins, ...rest } = fields
-  const sections = Object.entries(isFields(coreos) ? coreos : {}).map(
+  const sections = Object.entries(isObject(coreos) ? coreos : {}).map(
     ([key, value]) => [`coreos.${key}`, value] as const,
   )
   const all = new Map(
     [...Object.entries(rest), ...sections].map(([key, value]) => [key.replaceAll('-', '_'), value]),
   )
   const named = (key: string, field: string, kind: string): string[] =>
-    [all.get(key) ?? []].flat().flatMap(item => (isFields(item) ? `${kind} ${item[field]}` : []))
+    [all.get(key) ?? []].flat().flatMap(item => (isObject(item) ? `${kind} ${item[field]}` : []))
   return {
     logins: [logins ?? []].flat().join('\n'),
     keys: new Map([...all].map(([key, value]) => [key, JSON.stringify(value)])),

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { parseForArch } from '../for-arch.ts'
 
 /** The content of `image/packages.json`: the packages by their purpose, and where they come from. */
@@ -140,8 +141,7 @@ class Reader {
 
   /** An object; with `keys`, one that has no others. */
   record(data: unknown, path: string, keys?: readonly string[]): Record<string, unknown> {
-    if (typeof data !== 'object' || data === null || Array.isArray(data))
-      throw this.error(path, 'must be an object')
+    if (!isObject(data)) throw this.error(path, 'must be an object')
     for (const [key, value] of Object.entries(data)) {
       if (keys !== undefined && !keys.includes(key))
         throw this.error(path, `has an unknown key '${key}'; it may have ${keys.join(', ')}`)

@@ -1,5 +1,6 @@
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { parseForArch } from '../for-arch.ts'
 import { nearest } from './nearest.ts'
 
@@ -23,10 +24,8 @@ const SECTIONS = ['required', 'builtin', 'forbidden'] as const
 
 /** Reads the rules; `file` is named in errors. */
 export function parseOptionRules(text: string, file: string, arch?: Arch): OptionRules {
-  const data = parseForArch(text, file, arch)
-  if (typeof data !== 'object' || data === null || Array.isArray(data))
-    throw new UserError(`${file}: must be an object`)
-  const object = data as Record<string, unknown>
+  const object = parseForArch(text, file, arch)
+  if (!isObject(object)) throw new UserError(`${file}: must be an object`)
   for (const key of Object.keys(object)) {
     if (!SECTIONS.some(section => section === key)) {
       throw new UserError(`${file}: unknown key '${key}'`, `known keys: ${SECTIONS.join(', ')}`)

@@ -1,5 +1,6 @@
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { parseForArch } from '../for-arch.ts'
 import { checkPatterns, compileGlob, expandBraces, isGlob } from '../rootfs/glob.ts'
 import type { FirmwareWaiver } from './firmware.ts'
@@ -87,9 +88,8 @@ function parseList(value: unknown, where: string): ModuleRule[] {
 }
 
 function asObject(value: unknown, where: string): Record<string, unknown> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new UserError(`${where} must be an object`)
-  return value as Record<string, unknown>
+  if (!isObject(value)) throw new UserError(`${where} must be an object`)
+  return value
 }
 
 function rejectUnknown(object: Record<string, unknown>, known: string[], where: string): void {

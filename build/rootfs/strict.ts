@@ -1,5 +1,6 @@
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import { parseForArch } from '../for-arch.ts'
@@ -18,7 +19,7 @@ export class StrictObject {
   readonly #expanded: { count: number }
 
   constructor(value: unknown, file: string, prefix = '', expanded = { count: 0 }) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value))
+    if (!isObject(value))
       throw new UserError(`${file}: ${prefix === '' ? 'the top level' : prefix} must be an object`)
     this.#values = new Map(Object.entries(value))
     this.#file = file

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 import { nearest } from '#lib/text/nearest.ts'
 
@@ -39,9 +40,8 @@ export class Fields {
 
   /** @param where names the object in messages: `release document`, `release document: root` */
   constructor(value: unknown, where: string) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value))
-      throw new UserError(`${where} must be an object`)
-    this.#value = value as Record<string, unknown>
+    if (!isObject(value)) throw new UserError(`${where} must be an object`)
+    this.#value = value
     this.#where = where
   }
 

@@ -1,3 +1,4 @@
+import { isObject } from '#lib/object.ts'
 import { Fields } from '../release/fields.ts'
 import type { Policy } from './api.ts'
 import { POLICY_KEYS, readPolicy } from './policy.ts'
@@ -20,8 +21,4 @@ export function patchPolicy(policy: Policy, patch: object): Policy {
     else rules.set(key, rule)
   }
   return readPolicy(Object.fromEntries(rules))
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

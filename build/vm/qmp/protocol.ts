@@ -1,3 +1,5 @@
+import { isObject } from '#lib/object.ts'
+
 /**
  * The QEMU Machine Protocol as bytes and values: one JSON object per line in each direction (QEMU's
  * docs/interop/qmp-spec). This file does no I/O.
@@ -28,11 +30,11 @@ export function decodeMessage(line: string): QmpMessage {
   } catch {
     throw new Error(`QMP: not JSON: ${excerpt(line)}`)
   }
-  if (!isRecord(value)) throw new Error(`QMP: not an object: ${excerpt(line)}`)
+  if (!isObject(value)) throw new Error(`QMP: not an object: ${excerpt(line)}`)
   if ('QMP' in value) return { kind: 'greeting', version: greetingVersion(value.QMP, line) }
   if (typeof value.event === 'string') return decodeEvent(value, value.event, line)
   const id = value.id
-  if (isRecord(value.error)) {
+  if (isObject(value.error)) {
     const { class: name, desc } = value.error
     if (typeof name !== 'string' || typeof desc !== 'string')
       throw new Error(`QMP: malformed error: ${excerpt(line)}`)
@@ -43,18 +45,18 @@ export function decodeMessage(line: string): QmpMessage {
 }
 
 function greetingVersion(greeting: unknown, line: string): string {
-  const version = isRecord(greeting) && isRecord(greeting.version) ? greeting.version.qemu : undefined
-  if (!isRecord(version)) throw new Error(`QMP: greeting without a version: ${excerpt(line)}`)
+  const version = isObject(greeting) && isObject(greeting.version) ? greeting.version.qemu : undefined
+  if (!isObject(version)) throw new Error(`QMP: greeting without a version: ${excerpt(line)}`)
   return `${version.major}.${version.minor}.${version.micro}`
 }
 
 function decodeEvent(value: Record<string, unknown>, name: string, line: string): QmpMessage {
   const timestamp = value.timestamp
-  const seconds = isRecord(timestamp) ? timestamp.seconds : undefined
-  const micros = isRecord(timestamp) ? timestamp.microseconds : undefined
+  const seconds = isObject(timestamp) ? timestamp.seconds : undefined
+  const micros = isObject(timestamp) ? timestamp.microseconds : undefined
   if (typeof seconds !== 'number' || typeof micros !== 'number')
     throw new Error(`QMP: event without a time: ${excerpt(line)}`)
-  const data = isRecord(value.data) ? value.data : {}
+  const data = isObject(value.data) ? value.data : {}
   return { kind: 'event', name, data, timeMs: seconds * 1000 + micros / 1000 }
 }
 
@@ -75,10 +77,6 @@ export class LineSplitter {
       throw new Error(`QMP: a line of more than ${LINE_BYTES_MAX} bytes`)
     return lines.map(line => line.trimEnd()).filter(line => line !== '')
   }
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function excerpt(line: string): string {

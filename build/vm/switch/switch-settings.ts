@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { formatIpv4, parseIpv4 } from './address.ts'
 
 export const PORTS_MAX = 256
@@ -86,7 +87,7 @@ function checkPort(value: unknown): PortSettings {
 
 /** @throws UserError when `value` is not an object */
 export function fieldsOf(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value }
+  if (isObject(value)) return { ...value }
   throw new UserError(`${what} must be an object`)
 }
 

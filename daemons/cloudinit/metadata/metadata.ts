@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import type { Origin, Step } from '../plan/plan.ts'
 import type { Substitutes } from '../plan/report.ts'
@@ -212,8 +213,7 @@ function readCard(value: unknown, warn: Warn): NetworkCard {
 }
 
 function record(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value))
-    return value as Record<string, unknown>
+  if (isObject(value)) return value
   throw new UserError(`${what}: must be an object`)
 }
 

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 import { parsePlatformJson, type Warn } from '../metadata/json.ts'
 import { shown } from './shown.ts'
 
@@ -50,8 +51,7 @@ function checkPath(path: string): string {
 }
 
 function record(value: unknown, key: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value))
-    return value as Record<string, unknown>
+  if (isObject(value)) return value
   throw new UserError(`meta_data.json: ${shown(key)} must be an object`)
 }
 

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { fieldsOf } from '#lib/object.ts'
 import { parsePlatformJson, type Warn } from '../metadata/json.ts'
 import { addressFamily, maskBits, prefixBits } from './address.ts'
 import {
@@ -178,10 +179,6 @@ class Reading {
 /** `isOwn` tells whether it needs more than the image does for every card by itself. */
 function isOwn({ addresses, device, bond, vlans }: Interface): boolean {
   return addresses.length > 0 || device !== undefined || bond !== undefined || vlans.length > 0
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {}
 }
 
 function arrayOf(value: unknown): unknown[] {

@@ -1,6 +1,6 @@
 // These checks hold the members of users and roles to their types. As in the original, null counts as absent.
 
-type Members = Readonly<Record<string, unknown>>
+import { isObject } from '#lib/object.ts'
 
 /** `isTexts` tells whether a value is a list of strings. */
 export function isTexts(value: unknown): value is string[] {
@@ -25,8 +25,4 @@ function isPermissions(value: unknown): boolean {
   if (!isObject(value)) return false
   const kv = value.kv ?? {}
   return isObject(kv) && isTexts(kv.read ?? []) && isTexts(kv.write ?? [])
-}
-
-function isObject(value: unknown): value is Members {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

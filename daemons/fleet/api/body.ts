@@ -1,5 +1,6 @@
 import { isTargetState, type TargetState, type UnitOption } from '#lib/fleet/model.ts'
 import type { RestartBody } from '#lib/fleet/shapes.ts'
+import { isObject } from '#lib/object.ts'
 import { ApiRefusal } from './answer.ts'
 
 /** Body of `PUT /units/N`. */
@@ -111,8 +112,7 @@ function parse(body: Buffer): unknown {
 }
 
 function object(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value))
-    return value as Record<string, unknown>
+  if (isObject(value)) return value
   throw new ApiRefusal(400, `unable to decode body: ${what} must be an object`)
 }
 

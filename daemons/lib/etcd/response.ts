@@ -1,3 +1,4 @@
+import { isObject } from '../object.ts'
 import { ApiError, EtcdError, ProtocolError } from './errors.ts'
 import type { EtcdRequest } from './request.ts'
 import type { EtcdNode, KeysResponse, Member, Role, User } from './types.ts'
@@ -172,8 +173,8 @@ function isMissing(value: unknown): value is null | undefined {
 }
 
 function objectOf(value: unknown): Fields {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new ProtocolError()
-  return value as Fields
+  if (!isObject(value)) throw new ProtocolError()
+  return value
 }
 
 function listOf(value: unknown): readonly unknown[] {

@@ -1,5 +1,6 @@
 // The reader of the value at `REPORT_KEY`.
 
+import { isObject } from '../object.ts'
 import { printable } from '../printable.ts'
 import { VERSION } from '../update-conf/keys.ts'
 import { CVES_MAX, FIXES_MAX, type Fix, type Report, type Step, WHY_LENGTH_MAX } from './report.ts'
@@ -94,8 +95,8 @@ function memoryOf(value: unknown): Record<string, string> {
 }
 
 function fieldsOf(value: unknown): Record<string, unknown> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new Damage()
-  return value as Record<string, unknown>
+  if (!isObject(value)) throw new Damage()
+  return value
 }
 
 function listOf(value: unknown, lengthMax: number): unknown[] {

@@ -1,3 +1,5 @@
+import { isObject } from '#lib/object.ts'
+
 /** A version that a machine fell back from. */
 export interface Failure {
   version: string
@@ -25,7 +27,7 @@ export function parseFailure(version: string, text: string): Failure {
 export function fieldsOf(text: string): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
+    return isObject(value) ? value : {}
   } catch {
     return {}
   }

@@ -1,5 +1,6 @@
 import { goJson } from '#lib/cli/quote.ts'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 
 /**
  * `Semaphore` is the value of the reboot lock in etcd. It limits how many machines may be down at once. Every locksmith
@@ -49,7 +50,7 @@ export function decodeSemaphore(text: string, key: string): Semaphore {
   } catch {
     throw wrong()
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong()
+  if (!isObject(value)) throw wrong()
   const { semaphore = 0, max = 0, holders = null } = value as Partial<Record<keyof Semaphore, unknown>>
   if (!Number.isInteger(semaphore) || !Number.isInteger(max)) throw wrong()
   if (holders !== null && !isTexts(holders)) throw wrong()

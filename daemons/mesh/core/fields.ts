@@ -1,6 +1,7 @@
 // Strict reading of JSON objects. An error names the field and never shows its value, which may be a secret.
 
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -25,8 +26,8 @@ export function check<T>(
 
 /** `objectOf` accepts an object that is not a list. */
 export function objectOf(value: unknown, path: string): Fields {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(path, 'an object')
-  return value as Fields
+  if (!isObject(value)) throw invalid(path, 'an object')
+  return value
 }
 
 /** `listOf` reads each item of a list. */

@@ -1,6 +1,7 @@
 // Readers of what `ip -j -N`, `wg show LINK dump` and `nft -j` print. They skip what they do not know.
 
 import { UserError } from '#lib/errors.ts'
+import { fieldsOf } from '#lib/object.ts'
 import { isAddress, networkOf } from '../core/address.ts'
 import { isKey } from '../core/roster.ts'
 import {
@@ -154,8 +155,4 @@ function parse(text: string, program: string): unknown {
 
 function objectsIn(value: unknown): Fields[] {
   return Array.isArray(value) ? value.map(fieldsOf) : []
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }

@@ -1,4 +1,5 @@
 import type { Request } from '#lib/http/request.ts'
+import { isObject } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 import { textOf } from '#lib/text/decode.ts'
 import { parseJson } from '#lib/text/json.ts'
@@ -37,7 +38,7 @@ export function machineOf(fleet: Fleet, id: string): Machine {
 /** The object in the body of a request. @throws UserError, ApiError */
 export function bodyOf(request: Request): object {
   const value = parseJson(textOf(request.body, 'the body'), 'the body')
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value
+  if (isObject(value)) return value
   throw new ApiError(400, 'the body must be a JSON object')
 }
 

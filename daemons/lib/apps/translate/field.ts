@@ -1,4 +1,5 @@
 import { parseDuration } from '../../cli/duration.ts'
+import { isObject } from '../../object.ts'
 import { type Report, TAKE_OUT } from './report.ts'
 
 const DURATION_MS_MAX = 100 * 24 * 3_600_000
@@ -11,7 +12,7 @@ export function skip(): void {}
 
 /** `isMapping` tells a JSON object from all other values. */
 export function isMapping(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return isObject(value)
 }
 
 /** `own` looks up a name of the user's, which may be `constructor` or `__proto__`. */

@@ -1,4 +1,5 @@
 import { goJson } from '../../cli/quote.ts'
+import { isObject } from '../../object.ts'
 import { RESTARTING_KEY } from '../drain.ts'
 import type { Machine, UnitOption, UnitState } from '../model.ts'
 import { serializeUnit } from '../unit/file.ts'
@@ -167,9 +168,7 @@ function objectOf(value: string): Record<string, unknown> | undefined {
 }
 
 function objectFrom(value: unknown): Record<string, unknown> | undefined {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
-    ? (value as Record<string, unknown>)
-    : undefined
+  return isObject(value) ? value : undefined
 }
 
 function text(value: unknown): string {
