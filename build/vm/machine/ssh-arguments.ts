@@ -19,8 +19,8 @@ export const SSH_FILES = {
   control: 'ssh-%r.sock',
 } as const
 
-/** Covers the TCP connection and the greeting, which take a few seconds under TCG. */
-const CONNECT_TIMEOUT_S = 20
+/** Covers the TCP connection and the greeting, which can take a busy emulated machine more than 20 s. */
+const CONNECT_TIMEOUT_S = 60
 /** A guest that answers nothing for interval × count seconds is gone. */
 const ALIVE_INTERVAL_S = 15
 const ALIVE_COUNT_MAX = 8

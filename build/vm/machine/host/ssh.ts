@@ -16,6 +16,8 @@ import { forgetReplacedHostKey } from './host-key.ts'
 import type { ProgramCommand, Programs } from './programs.ts'
 
 export const EXEC_TIMEOUT_MS = 120_000
+/** QEMU accepts a connection before the guest has a network, so a try during the boot may hang. */
+const RETRY_CONNECT_S = 20
 /** The most output of a command that is kept in memory. */
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
 /** ssh's own exit status when it could not connect. */
@@ -166,10 +168,12 @@ export class Ssh {
   async waitReady(timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs
     let last = 'no answer'
+    const options = [...(this.#target.options ?? []), '-o', `ConnectTimeout=${RETRY_CONNECT_S}`]
+    const brief = new Ssh(this.#folder, this.#programs, { ...this.#target, options })
     for (;;) {
       const left = deadline - performance.now()
       // The deadline usually falls within a try, and then only the one before can tell the reason.
-      const answer = await this.exec('true', { timeoutMs: Math.max(left, 1) }).catch(error => {
+      const answer = await brief.exec('true', { timeoutMs: Math.max(left, 1) }).catch(error => {
         if (!(error instanceof TimeoutError)) throw error
       })
       if (answer?.code === 0) return
