@@ -87,7 +87,10 @@ export class Readme {
     const step = this.next(words)
     const terminal = this.open(step)
     const ended = await terminal.ended
-    t.comment(`$ ${step.line.split('\n')[0]}\n${terminal.text}`)
+    const screen = stripVTControlCharacters(this.#printed.get(step)!)
+      .replaceAll(/\r+\n/g, '\n')
+      .replaceAll(/^[^\n]*\r/gm, '')
+    t.comment(`$ ${step.line.split('\n')[0]}\n${screen}`)
     if (ended !== status) throw new Error(`${step.line} exited with status ${ended}`)
     t.strictSame(this.missing(step, expected), [], words)
     return terminal.text
@@ -95,7 +98,8 @@ export class Readme {
 
   /** The page's lines of a step that its last run did not print. */
   missing(step: Step, { anyMachine = false } = {}): string[] {
-    const plain = (line: string): string => steady(anyMachine ? line.replace(MACHINE, 'N') : line)
+    const plain = (line: string): string =>
+      steady(anyMachine ? line.replace(MACHINE, 'N').replaceAll(',core-0N', '') : line)
     const text = stripVTControlCharacters(this.#printed.get(step) ?? '')
     const printed = text
       .split(/[\r\n]/)

@@ -1,4 +1,4 @@
 import { readFileSync } from 'node:fs'
 
-/** The unit of the README. */
+/** The sample unit. */
 export const HELLO = readFileSync(new URL('../../../image/examples/hello.service', import.meta.url), 'utf8')

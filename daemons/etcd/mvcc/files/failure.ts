@@ -26,7 +26,7 @@ export function tooNew(name: string, version: number): StoreFailure {
 export function withAdvice({ code, message }: DiskError): DiskError {
   if (code !== 'ECORRUPT') return { code, message }
   const advice =
-    'remove this member from the cluster, delete its data directory and add it again, or restore a backup'
+    'remove this member from the cluster, move its data directory aside and add it again, or restore a backup'
   return { code, message: `${message}; ${advice}` }
 }
 
