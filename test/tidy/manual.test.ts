@@ -51,3 +51,13 @@ t.test('the first pages have no command outside the sessions that tests type', a
     "the README's command for real servers is that of production.md",
   )
 })
+
+t.test('the index links every page', async t => {
+  const pages = (await listSources()).filter(({ path }) => /^docs\/[^/]+\.md$/.test(path))
+  const index = pages.find(({ path }) => path === 'docs/README.md')
+  const unlisted = pages.filter(page => page !== index && !index.text.includes(`](${page.path.slice(5)})`))
+  t.strictSame(
+    unlisted.map(({ path }) => path),
+    [],
+  )
+})
