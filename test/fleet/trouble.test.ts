@@ -162,7 +162,7 @@ t.test('what others have written', async t => {
     await until(async () => (await f.fleetctl(list, { driver })).out.includes('not readable'))
     t.equal(
       (await f.fleetctl(list, { driver })).out,
-      'bogus.service\tinactive\ttarget-state "bogus" is none\ngood.service\tinactive\t-\nlost.service\tinactive\tits object is not readable\n',
+      'bogus.service\tinactive\ttarget-state "bogus" is not valid\ngood.service\tinactive\t-\nlost.service\tinactive\tits object is not readable\n',
       'a value that cannot be read is told of, and hides no other',
     )
     t.equal(
