@@ -104,8 +104,8 @@ t.test('only a whole pass at the first try is recorded as one', async t => {
 t.test('a recorded time replaces the estimate, and can only raise the time limit', async t => {
   const path = 'test/vm/new.test.ts'
   const recorded = seconds => describe(path, { [path]: { passed: { seconds, pace: 2 } } })
-  t.strictSame([describe(path).seconds, recorded(60).seconds], [100, 30])
-  t.strictSame([describe(path), recorded(60), recorded(400)].map(limitMsOf), [480_000, 480_000, 780_000])
+  t.strictSame([describe(path).seconds, recorded(60).seconds], [200, 30])
+  t.strictSame([describe(path), recorded(60), recorded(600)].map(limitMsOf), [780_000, 780_000, 1_080_000])
 })
 
 t.test('the last commits say what they changed', async t => {
