@@ -62,7 +62,7 @@ t.test('data directories that are none of ours, or damaged', async t => {
   await ends(
     t,
     theirs.start(t, []),
-    /was written by another etcd, whose files this one does not read; copy its keys/,
+    /was written by another etcd, whose files this one does not read; restore a snapshot/,
   )
 
   const place = new Place('n1', folder)
