@@ -9,7 +9,6 @@ import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
 import { openReader } from './lib/reader.ts'
 import { Readme } from './lib/readme.ts'
-import { inOrder } from './servers/lib/steps.ts'
 
 const NUMBERS = ['1', '2', '3']
 
@@ -19,37 +18,35 @@ const orlop = new Orlop(home)
 const keeper = keepMachines(home)
 t.teardown(() => keeper.end())
 const readme = new Readme(await openReader(home))
-/** The number of the machine on which the app starts. */
-let first = ''
 
-await inOrder(t, {
-  async 'three machines start'(t) {
-    await readme.type(t, 'npm start')
-  },
-  async 'an app runs, and a version that fails is rolled back'(t) {
-    for (const words of ['alias', 'mkdir', 'cat > compose.yaml']) await readme.type(t, words)
-    first = /web: healthy on core-0(\d)/.exec(await readme.type(t, 'deploy', { anyMachine: true }))[1]
-    for (const words of ['curl', 'sed']) await readme.type(t, words)
-    await readme.type(t, 'broken.yaml', { anyMachine: true, status: 1 })
-  },
-  async 'it runs elsewhere when its machine is lost'(t) {
-    const [other, third] = NUMBERS.filter(number => number !== first)
-    const ask = async command => (await orlop.run('ssh', `core-0${other}`, '--', command)).text
-    readme.roles = [other, first, third]
-    await readme.type(t, 'suspend')
-    await orlop.until('the unit on another machine', async () =>
-      new RegExp(`\\.10[${other}${third}]\\s+active\\s+running`).test(await ask('fleetctl list-units')),
-    )
-    await readme.type(t, 'list-units', { anyMachine: true })
-    t.match(await ask('curl -sS web.shop.cluster.internal'), 'Hello')
-    await readme.type(t, 'resume')
-    await orlop.until('a healthy etcd', async () =>
-      /cluster is healthy/.test(await ask('etcdctl cluster-health')),
-    )
-  },
-  async 'etcd and Docker'(t) {
-    readme.roles = NUMBERS
-    for (const words of ['etcdctl put', 'etcdctl get', 'docker run', 'destroy']) await readme.type(t, words)
-    t.strictSame(readme.left, [], 'every command of the README was typed')
-  },
+// A command that fails ends the test. Other output than the page's does not, so one run shows all differences.
+await t.test('from the start to a lost machine', { timeout: 0 }, async t => {
+  t.comment('three machines start')
+  await readme.type(t, 'npm start')
+
+  t.comment('an app runs, and a version that fails is rolled back')
+  for (const words of ['alias', 'mkdir', 'cat > compose.yaml']) await readme.type(t, words)
+  const first = /web: healthy on core-0(\d)/.exec(await readme.type(t, 'deploy', { anyMachine: true }))[1]
+  for (const words of ['curl', 'sed']) await readme.type(t, words)
+  await readme.type(t, 'broken.yaml', { anyMachine: true, status: 1 })
+
+  t.comment('it runs elsewhere when its machine is lost')
+  const [other, third] = NUMBERS.filter(number => number !== first)
+  const ask = async command => (await orlop.run('ssh', `core-0${other}`, '--', command)).text
+  readme.roles = [other, first, third]
+  await readme.type(t, 'suspend')
+  await orlop.until('the unit on another machine', async () =>
+    new RegExp(`\\.10[${other}${third}]\\s+active\\s+running`).test(await ask('fleetctl list-units')),
+  )
+  await readme.type(t, 'list-units', { anyMachine: true })
+  t.match(await ask('curl -sS web.shop.cluster.internal'), 'Hello')
+  await readme.type(t, 'resume')
+  await orlop.until('a healthy etcd', async () =>
+    /cluster is healthy/.test(await ask('etcdctl cluster-health')),
+  )
+
+  t.comment('etcd and Docker')
+  readme.roles = NUMBERS
+  for (const words of ['etcdctl put', 'etcdctl get', 'docker run', 'destroy']) await readme.type(t, words)
+  t.strictSame(readme.left, [], 'every command of the README was typed')
 })

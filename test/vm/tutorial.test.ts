@@ -11,7 +11,6 @@ import { keepMachines } from './lib/keeper.ts'
 import { Orlop } from './lib/orlop.ts'
 import { openReader } from './lib/reader.ts'
 import { Readme } from './lib/readme.ts'
-import { inOrder } from './servers/lib/steps.ts'
 
 const ANYWHERE = { anyMachine: true }
 const ASK_EACH_MS = 500
@@ -25,38 +24,38 @@ t.teardown(() => keeper.end())
 const port = await freePort()
 const page = new Readme(await openReader(home), 'docs/tutorial.md', { 8080: `${port}` })
 
-await inOrder(t, {
-  async start(t) {
-    await type(t, 'alias', 'mkdir', 'cat > config', 'orlop up', 'extension install')
-  },
-  async deploy(t) {
-    await type(t, 'cat > counter/', 'cat > web/', 'cat > compose.yaml', 'chmod', 'deploy')
-  },
-  async route(t) {
-    await type(t, '--route', 'curl', 'logs')
-  },
-  async 'a bad version, and a good one'(t) {
-    await type(t, 'sed')
-    await underRequests(t, page.type(t, 'broken.yaml', { ...ANYWHERE, status: 1 }))
-    await type(t, 'curl', 'sed')
-    await underRequests(t, type(t, 'deploy'))
-  },
-  async 'a lost machine'(t) {
-    await type(t, 'backup', 'curl', 'suspend')
-    await orlop.until('both instances on the other machines', async () => {
-      const { text } = await orlop.run('fleetctl', 'apps', 'hello')
-      return /^web +2\/2 +(core-0[13],?)+ /m.test(text) && /^counter +0\/1/m.test(text)
-    })
-    await type(t, 'apps', 'curl')
-  },
-  async restore(t) {
-    await type(t, 'restore', 'curl')
-  },
-  async 'clean up'(t) {
-    await type(t, 'destroy')
-    t.match(await orlop.shown('status'), 'No machines')
-    t.strictSame(page.left, [], 'every command of the page was typed')
-  },
+// A command that fails ends the test. Other output than the page's does not, so one run shows all differences.
+await t.test('from the start to a restore', { timeout: 0 }, async t => {
+  t.comment('start')
+  await type(t, 'alias', 'mkdir', 'cat > config', 'orlop up', 'extension install')
+
+  t.comment('deploy')
+  await type(t, 'cat > counter/', 'cat > web/', 'cat > compose.yaml', 'chmod', 'deploy')
+
+  t.comment('route')
+  await type(t, '--route', 'curl', 'logs')
+
+  t.comment('a bad version, and a good one')
+  await type(t, 'sed')
+  await underRequests(t, page.type(t, 'broken.yaml', { ...ANYWHERE, status: 1 }))
+  await type(t, 'curl', 'sed')
+  await underRequests(t, type(t, 'deploy'))
+
+  t.comment('a lost machine')
+  await type(t, 'backup', 'curl', 'suspend')
+  await orlop.until('both instances on the other machines', async () => {
+    const { text } = await orlop.run('fleetctl', 'apps', 'hello')
+    return /^web +2\/2 +(core-0[13],?)+ /m.test(text) && /^counter +0\/1/m.test(text)
+  })
+  await type(t, 'apps', 'curl')
+
+  t.comment('restore')
+  await type(t, 'restore', 'curl')
+
+  t.comment('clean up')
+  await type(t, 'destroy')
+  t.match(await orlop.shown('status'), 'No machines')
+  t.strictSame(page.left, [], 'every command of the page was typed')
 })
 
 async function type(t, ...commands) {
