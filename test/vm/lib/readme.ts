@@ -19,7 +19,6 @@ const VARYING: readonly [RegExp, string][] = [
   [/\b[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d\b/g, 'TIME'],
   [/\b(\d{4}-\d\d-\d\d )?\d\d:\d\d UTC\b/g, 'TIME'],
   [/\b\d{4}\.\d{3,4}\.\d+\b/g, 'RELEASE'],
-  [/\b[\d+]+ MiB\b/g, 'MEMORY'],
   [/\bpoint \d+\b/g, 'POINT'],
   [/\[\d+\]:/g, '[PID]:'],
   // Machines lease their blocks in the order in which Docker starts.
