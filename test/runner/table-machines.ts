@@ -72,6 +72,7 @@ export const ON_MACHINES: readonly Listed[] = [
     needs: 'machines',
     tier: 'long',
     seconds: 4500,
+    image: 'quick',
     of: ['docs', ...SERVERS],
   },
   {

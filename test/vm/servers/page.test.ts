@@ -8,7 +8,7 @@ import { findMinio, S3_KEYS, startS3 } from '../../lib/offsite.ts'
 import { BUILDER_MIB, rentServers } from '../builder/scene.ts'
 import { Readme } from '../lib/readme.ts'
 import { Operator } from './lib/operator.ts'
-import { eventually, inOrder } from './lib/steps.ts'
+import { eventually } from './lib/steps.ts'
 
 const URL = 'https://shop.example.com/'
 const web = { image: 'busybox', init: true, command: 'httpd -f -h /www', volumes: ['www:/www'] }
@@ -17,6 +17,7 @@ const minio = await findMinio()
 const skip = !minio && 'this host has neither minio nor micromamba'
 t.setTimeout(0)
 
+// A command that fails ends the test. Other output than the page's does not, so one run shows all differences.
 await t.test('on three servers', { timeout: 0, skip }, async t => {
   const { site, ntfy, schedule, ann, servers } = await rentServers(t, [BUILDER_MIB, 1024, 1024])
   const bucket = await startS3(minio, join(ann.user.home, 'offsite'))
@@ -38,49 +39,46 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
     eventually(`HTTPS on ${server.name}`, async () => (await site.visit(URL, server)).body === 'sold\n')
   const healthy = () => eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
 
-  await inOrder(t, {
-    async 'create the cluster'(t) {
-      await page.type(t, 'create')
-      // The site has no way to Let's Encrypt.
-      await ann.said('fleetctl', 'deploy', '--yes', '--acme', (await site.authority(() => servers[0])).url)
-      await ann.said('fleetctl', 'exec', '-T', 'shop', 'web', 'sh', '-c', 'echo sold > /www/index.html; sync')
-      for (const server of servers) await served(server)
-    },
-    async 'backups and alerts'(t) {
-      for (const words of ['backups --to', 'alerts --to', 'status']) await page.type(t, words)
-      for (const topic of ['shop', 'ping']) t.not((await ntfy.messages(topic)).length, 0, topic)
-    },
-    async colleagues(t) {
-      for (const words of ['cat', 'apply']) await page.type(t, words)
-      t.equal(await colleague.ssh(`core@${servers[2].address}`, 'hostname'), 'core-03')
-    },
-    async updates(t) {
-      // The timer would take the run that is allowed for the command.
-      await on(servers[0], 'sudo systemctl stop orlop-builder.timer orlop-builder.service')
-      schedule.allowNight()
-      t.notMatch(await page.type(t, 'update'), 'pam_unix')
-    },
-    async 'the home dies, and is replaced'(t) {
-      const [{ home }] = JSON.parse(await on(servers[0], 'fleetctl backups --json || :')).apps
-      if (home.name !== 'core-02') await ann.said('fleetctl', 'move', '--yes', 'shop', 'core-02')
-      await ann.said('fleetctl', 'backup', 'shop')
-      await servers[1].powerOff()
-      const fourth = await site.rent({ key: ann.user.publicKey })
-      await eventually('the alert', async () =>
-        (await ntfy.messages('shop')).some(({ message }) => message.includes('fleetctl restore shop')),
-      )
-      await page.type(t, 'restore', { anyMachine: true })
-      await served(servers[0])
-      await page.type(t, 'remove')
-      await fourth.untilLogin()
-      await page.type(t, 'add')
-      await served(fourth)
-      await healthy()
-    },
-    async 'a disc'(t) {
-      await page.type(t, 'iso')
-      t.match((await readdir(join(ann.folder, 'out'))).join(), /\.iso\b/)
-      t.strictSame(page.left, [], 'every command of the page was typed')
-    },
-  })
+  t.comment('create the cluster')
+  await page.type(t, 'create')
+  // The site has no way to Let's Encrypt.
+  await ann.said('fleetctl', 'deploy', '--yes', '--acme', (await site.authority(() => servers[0])).url)
+  await ann.said('fleetctl', 'exec', '-T', 'shop', 'web', 'sh', '-c', 'echo sold > /www/index.html; sync')
+  for (const server of servers) await served(server)
+
+  t.comment('backups and alerts')
+  for (const words of ['backups --to', 'alerts --to', 'status']) await page.type(t, words)
+  for (const topic of ['shop', 'ping']) t.not((await ntfy.messages(topic)).length, 0, topic)
+
+  t.comment('colleagues')
+  for (const words of ['cat', 'apply']) await page.type(t, words)
+  t.equal(await colleague.ssh(`core@${servers[2].address}`, 'hostname'), 'core-03')
+
+  t.comment('updates')
+  // The timer would take the run that is allowed for the command.
+  await on(servers[0], 'sudo systemctl stop orlop-builder.timer orlop-builder.service')
+  schedule.allowNight()
+  t.notMatch(await page.type(t, 'update'), 'pam_unix')
+
+  t.comment('the home dies, and is replaced')
+  const [{ home }] = JSON.parse(await on(servers[0], 'fleetctl backups --json || :')).apps
+  if (home.name !== 'core-02') await ann.said('fleetctl', 'move', '--yes', 'shop', 'core-02')
+  await ann.said('fleetctl', 'backup', 'shop')
+  await servers[1].powerOff()
+  const fourth = await site.rent({ key: ann.user.publicKey })
+  await eventually('the alert', async () =>
+    (await ntfy.messages('shop')).some(({ message }) => message.includes('fleetctl restore shop')),
+  )
+  await page.type(t, 'restore', { anyMachine: true })
+  await served(servers[0])
+  await page.type(t, 'remove')
+  await fourth.untilLogin()
+  await page.type(t, 'add')
+  await served(fourth)
+  await healthy()
+
+  t.comment('a disc')
+  await page.type(t, 'iso')
+  t.match((await readdir(join(ann.folder, 'out'))).join(), /\.iso\b/)
+  t.strictSame(page.left, [], 'every command of the page was typed')
 })
