@@ -253,6 +253,8 @@ t.test('exec quotes each word, and passes the status on', async t => {
     app('running', { services: [web([instance(9, 'passed')])] }),
   )
   t.strictSame(here.ran, ['docker', 'exec', '-i', 'shop.web.r2.9', 'ls'])
+  t.match((await fleetctl('exec --index 0 shop web ls', shop)).ran.at(-1), 'shop.web.r2.2 ls')
+  t.match(await fleetctl('exec --index 1 shop web ls', shop), { status: 1, err: 'web.1 does not run' })
 })
 
 t.test('short names of the commands for units keep their meaning', async t => {

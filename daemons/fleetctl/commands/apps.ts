@@ -114,7 +114,10 @@ fleetctl rollback shop 3`,
 fleetctl exec shop db psql -U postgres
 fleetctl exec -u root shop web sh
 fleetctl exec shop db pg_dumpall -U postgres > shop.sql`,
-    flags: [{ names: ['index'], type: 'uint', placeholder: 'N', usage: 'in this instance' }, ...INSIDE],
+    flags: [
+      { names: ['index'], type: 'uint', placeholder: 'N', usage: 'in this instance; 0 takes any' },
+      ...INSIDE,
+    ],
     passesOn: true,
   },
   {

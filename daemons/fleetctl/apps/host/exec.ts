@@ -14,7 +14,7 @@ export async function exec(context: Context, appd: Appd): Promise<number> {
   const [name, word, ...command] = wordsOf(context, 3, 'exec APP SERVICE COMMAND...')
   const app = await existing(appd, name!)
   const service = serviceOf(app, word!)
-  const index = flags.given('index') ? flags.number('index') : undefined
+  const index = flags.number('index') || undefined
   const running = service.instances.filter(one => !one.hasEnded && (index ?? one.index) === one.index)
   const instance =
     running.find(({ state }) => state === 'passed') ?? running.find(({ state }) => state === 'starting')
