@@ -26,7 +26,8 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
   const page = new Readme(ann, 'docs/production.md', {
     'https://s3.example.com': `http://${await site.expose(bucket.port)}`,
     'https://ntfy.example.com': hook,
-    'https://checks.example.com/shop': `${hook}/ping`,
+    // A ping is a GET, which ntfy takes for a message only at this path.
+    'https://checks.example.com/shop': `${hook}/ping/publish`,
   })
   const colleague = await Operator.open(site, 'colleague')
   await ann.write({
