@@ -71,7 +71,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/servers/page.test.ts',
     needs: 'machines',
     tier: 'long',
-    seconds: 4500,
+    seconds: 3200,
     image: 'quick',
     of: ['docs', ...SERVERS],
   },

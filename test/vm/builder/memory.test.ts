@@ -1,6 +1,7 @@
 // A machine of 2 GiB builds a real fix from an empty cache, with full compression, beside etcd and an app.
 
 import t from 'tap'
+import { Readme } from '../lib/readme.ts'
 import { inOrder } from '../servers/lib/steps.ts'
 import { openScene, SYSTEM, URL } from './scene.ts'
 
@@ -8,7 +9,7 @@ const ALIVE = `systemctl show -p InvocationID -p NRestarts etcd fleet mesh; dock
 
 t.setTimeout(0)
 await t.test('on one server', { timeout: 0 }, async t => {
-  const { site, debian, schedule, servers, created, on, told, reported } = await openScene(t, [2048], [])
+  const { site, debian, schedule, ann, servers, created, on, told, reported } = await openScene(t, [2048], [])
 
   await inOrder(t, {
     async 'the builder has two keys, which the update server cannot read'(t) {
@@ -50,6 +51,16 @@ await t.test('on one server', { timeout: 0 }, async t => {
       t.comment(
         await on(0, 'sudo journalctl -o cat -u update-engine -u update-engine-check --grep "were fetched"'),
       )
+    },
+    async 'the update of production.md builds the same system again, and makes no release'(t) {
+      const page = new Readme(ann, 'docs/production.md')
+      while (page.left[0].line !== 'orlop cluster update') page.left.shift()
+      // The timer would take the run that is allowed for the command.
+      await on(0, 'sudo systemctl stop orlop-builder.timer orlop-builder.service')
+      schedule.allowNight()
+      const said = await page.type(t, 'update')
+      t.match(said, /The system is still that of .*which is up to date/s)
+      t.notMatch(said, 'pam_unix')
     },
   })
 })

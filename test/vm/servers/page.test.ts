@@ -1,4 +1,4 @@
-// These tests type docs/production.md from its first command to its last. Only the URLs of the bucket and of the alerts
+// These tests type docs/production.md in its order, except for `update`. Only the URLs of the bucket and of the alerts
 // are their own. The machines get Debian's packages, images and a certificate from the site.
 
 import { readdir } from 'node:fs/promises'
@@ -19,7 +19,7 @@ t.setTimeout(0)
 
 // A command that fails ends the test. Other output than the page's does not, so one run shows all differences.
 await t.test('on three servers', { timeout: 0, skip }, async t => {
-  const { site, ntfy, schedule, ann, servers } = await rentServers(t, [BUILDER_MIB, 1024, 1024])
+  const { site, ntfy, ann, servers } = await rentServers(t, [BUILDER_MIB, 1024, 1024])
   const bucket = await startS3(minio, join(ann.user.home, 'offsite'))
   t.teardown(() => bucket.stop())
   const hook = `http://${await site.expose(ntfy.port)}`
@@ -55,11 +55,8 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
   for (const words of ['cat', 'apply']) await page.type(t, words)
   t.equal(await colleague.ssh(`core@${servers[2].address}`, 'hostname'), 'core-03')
 
-  t.comment('updates')
-  // The timer would take the run that is allowed for the command.
-  await on(servers[0], 'sudo systemctl stop orlop-builder.timer orlop-builder.service')
-  schedule.allowNight()
-  t.notMatch(await page.type(t, 'update'), 'pam_unix')
+  // builder/memory.test.ts types this one. From an empty cache it would take most of an hour.
+  page.next('update')
 
   t.comment('the home dies, and is replaced')
   const [{ home }] = JSON.parse(await on(servers[0], 'fleetctl backups --json || :')).apps
@@ -81,5 +78,5 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
   t.comment('a disc')
   await page.type(t, 'iso')
   t.match((await readdir(join(ann.folder, 'out'))).join(), /\.iso\b/)
-  t.strictSame(page.left, [], 'every command of the page was typed')
+  t.strictSame(page.left, [], 'every other command of the page was typed')
 })
