@@ -12,6 +12,12 @@ import { patience } from '../lib/pace.ts'
 import { testCertificate } from '../lib/tls/certificates.ts'
 import { LiveFleet, type Result, until } from './lib/live.ts'
 
+/** compat/fleet-v3-commands.test.ts runs this file again on other stores, to which some tests do not apply. */
+const STORE = process.env.ORLOP_TEST_FLEET_STORE ?? 'v2'
+/** These stand in for a server of v2, or have no server. */
+const onV2 = STORE === 'v2' ? t : undefined
+const onOneMember = STORE === 'original' ? undefined : t
+
 const UNIT = '[Service]\nExecStart=/bin/sleep 1000\n'
 const PREFIX = '/_coreos.com/fleet/'
 /** In place of the OpenSSH client: it forwards as `-L` says, and writes down how it was called. */
@@ -114,7 +120,7 @@ t.test('what the API would refuse is refused', async t => {
   t.match(await run('why', 'none'), { status: 1, err: 'Unit none.service does not exist.\n' })
 })
 
-t.test('what is wrong with the way there', async t => {
+onV2?.test('what is wrong with the way there', async t => {
   const etcd = { FLEETCTL_DRIVER: 'etcd' }
   const cases: [env: Record<string, string>, words: string[], err: RegExp][] = [
     [
@@ -314,7 +320,7 @@ function commandOf(pid: string): string {
   }
 }
 
-t.test('through a tunnel', async t => {
+onOneMember?.test('through a tunnel', async t => {
   const bin = join(fleet.folder, 'bin')
   await mkdir(bin)
   await writeFile(join(bin, 'ssh'), FAKE_SSH)
@@ -406,7 +412,7 @@ t.test('through a tunnel', async t => {
   await until(() => commandOf(id!) === '')
 })
 
-t.test('certificates', async t => {
+onV2?.test('certificates', async t => {
   const { createServer } = await import('node:https')
   const { cert, key, ca } = testCertificate('etcd')
   const server = createServer(
