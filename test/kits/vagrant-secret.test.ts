@@ -58,7 +58,7 @@ t.test('a cluster without a secret stays open, until a file of the user closes i
   await addMachine(folder)
   await rm(join(folder, 'user-data'))
   t.match(await up(folder), /^orlop: the cluster is open.*\n$/)
-  t.strictSame(Object.keys(await coreosOf(folder, 'core-03')), ['etcd2', 'fleet', 'units'])
+  t.strictSame(Object.keys(await coreosOf(folder, 'core-03')), ['update', 'etcd2', 'fleet', 'units'])
   await writeFile(join(folder, 'user-data'), MESH)
   t.match(await up(folder), /^orlop: the cluster gets a secret.*\n$/)
   t.match((await coreosOf(folder)).mesh.secret, /^[0-9a-f]{64}$/)
