@@ -11,12 +11,11 @@ import { versionBanner } from '../../daemons/fleetctl/drivers/version.ts'
 import { patience } from '../lib/pace.ts'
 import { testCertificate } from '../lib/tls/certificates.ts'
 import { LiveFleet, type Result, until } from './lib/live.ts'
+import { CHOSEN_STORE } from './lib/stores.ts'
 
-/** compat/fleet-v3-commands.test.ts runs this file again on other stores, to which some tests do not apply. */
-const STORE = process.env.ORLOP_TEST_FLEET_STORE ?? 'v2'
-/** These stand in for a server of v2, or have no server. */
-const onV2 = STORE === 'v2' ? t : undefined
-const onOneMember = STORE === 'original' ? undefined : t
+/** These tests stand in for a server of v2, or have no server, so they do not apply to other stores. */
+const onV2 = CHOSEN_STORE === 'v2' ? t : undefined
+const onOneMember = CHOSEN_STORE === 'original' ? undefined : t
 
 const UNIT = '[Service]\nExecStart=/bin/sleep 1000\n'
 const PREFIX = '/_coreos.com/fleet/'

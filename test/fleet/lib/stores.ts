@@ -37,10 +37,11 @@ export async function startOriginals(how: { leader?: 'move'; leaderMs?: number }
   return { endpoints: cluster.endpoints, api: 3, pid: 0, stop }
 }
 
-/** `startChosenStore` starts our etcd for v2, unless test/compat/fleet-v3-commands.test.ts has chosen another store. */
+/** Our etcd by v2, unless test/compat/fleet-v3-commands.test.ts runs a file again on another store. */
+export const CHOSEN_STORE: string = process.env.ORLOP_TEST_FLEET_STORE ?? 'v2'
+
 export async function startChosenStore(): Promise<LiveStore> {
-  const chosen = process.env.ORLOP_TEST_FLEET_STORE
   // These tests compare output, so no member is killed: fleetctl rightly reports a write that is in doubt.
-  if (chosen === 'original') return await startOriginals({ leader: 'move' })
-  return await startMember(chosen === 'v3' ? 3 : 2)
+  if (CHOSEN_STORE === 'original') return await startOriginals({ leader: 'move' })
+  return await startMember(CHOSEN_STORE === 'v3' ? 3 : 2)
 }
