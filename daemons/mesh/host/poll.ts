@@ -13,6 +13,11 @@ import type { Wires } from './wires.ts'
 
 const STRANGERS_MS_MAX = 5_000
 const STRANGERS_BYTES_MAX = 64 * 1024
+/**
+ * A probe counts its timeout in steps, so that a stall of this process costs only one. A single timer would fire before
+ * the reply is read, and a busy machine would take healthy peers for down.
+ */
+const PROBE_STEPS = 8
 
 export interface PollAnswers {
   state(from: string, after: string): Promise<{ status: number; body: string }>
@@ -76,12 +81,18 @@ export class Poller {
     timeoutMs: number
   }): Promise<'connected' | 'refused' | 'silent'> {
     const socket = this.#wires.connect(address, POLL_PORT, this.#address)
+    const timeout = new AbortController()
+    let steps = 0
+    const timer = setInterval(() => {
+      if (++steps === PROBE_STEPS) timeout.abort()
+    }, timeoutMs / PROBE_STEPS)
     try {
-      await once(socket, 'connect', { signal: AbortSignal.timeout(timeoutMs) })
+      await once(socket, 'connect', { signal: timeout.signal })
       return 'connected'
     } catch (error) {
       return errorCode(error) === 'ECONNREFUSED' ? 'refused' : 'silent'
     } finally {
+      clearInterval(timer)
       socket.destroy()
     }
   }
