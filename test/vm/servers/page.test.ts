@@ -48,16 +48,7 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
   for (const server of servers) await served(server)
 
   t.comment('backups and alerts')
-  for (const words of ['backups --to', 'alerts --to']) await page.type(t, words)
-  // The first upload to the bucket has just begun, and may overload emulated machines for a while.
-  const status = page.next('status')
-  await eventually('a healthy cluster', async () => {
-    const terminal = page.open(status)
-    const ended = await terminal.ended
-    t.comment(terminal.text)
-    return ended === 0
-  })
-  t.strictSame(page.missing(status), [], 'status')
+  for (const words of ['backups --to', 'alerts --to', 'status']) await page.type(t, words)
   for (const topic of ['shop', 'ping']) t.not((await ntfy.messages(topic)).length, 0, topic)
 
   t.comment('colleagues')
