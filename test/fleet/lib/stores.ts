@@ -40,6 +40,7 @@ export async function startOriginals(how: { leader?: 'move'; leaderMs?: number }
 /** Our etcd by v2, unless test/compat/fleet-v3-commands.test.ts runs a file again on another store. */
 export const CHOSEN_STORE: string = process.env.ORLOP_TEST_FLEET_STORE ?? 'v2'
 
+/** `startChosenStore` starts the store that `CHOSEN_STORE` names. */
 export async function startChosenStore(): Promise<LiveStore> {
   // These tests compare output, so no member is killed: fleetctl rightly reports a write that is in doubt.
   if (CHOSEN_STORE === 'original') return await startOriginals({ leader: 'move' })
