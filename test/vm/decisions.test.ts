@@ -16,7 +16,9 @@ import { asRoot, BOOT_MS, once, reboot } from './lib/shell.ts'
 const [FIRST, REVOKED, REPLACED, GOOD] = ['96.0.0', '96.0.1', '96.0.2', '96.0.3']
 /** The signed documents and the head of the index come on top of the patch. */
 const DOCUMENT_BYTES_MAX = 64_000
-const AT_REST = `update_engine_client -status -json | grep '"isBusy":false'`
+/** The file is read first, since a client started again and again would take half the processor from the update. */
+const AT_REST = `! grep -sE 'DOWNLOADING|VERIFYING' /run/update_engine/status.json &&
+  update_engine_client -status -json | grep '"isBusy":false'`
 const WINDOW = '/run/systemd/system/locksmithd.service.d/window.conf'
 const CLOSE_WINDOW = `mkdir -p $(dirname ${WINDOW})
   printf '[Service]\\nEnvironment=LOCKSMITHD_REBOOT_WINDOW_START=%s LOCKSMITHD_REBOOT_WINDOW_LENGTH=1h\\n' $(date -d '+6 hours' +%H:%M) > ${WINDOW}

@@ -1,5 +1,6 @@
 import type { Test } from 'tap'
 import { request } from '#lib/http/host/client.ts'
+import { patience } from '../../lib/pace.ts'
 import type { Fleet, FleetTest } from './lab.ts'
 import { instances, sleeper } from './units.ts'
 
@@ -12,7 +13,7 @@ export const MACHINES_TESTS: readonly FleetTest[] = [
   ['TestTemplatesWithSpecifiersInMetadata', 'metadata@', specifiers],
 ]
 
-const ANSWER_MS = 20_000
+const ANSWER_MS = patience(20_000)
 const JSON_TYPE = /^application\/json/
 const MACHINES = '/fleet/v1/machines'
 
