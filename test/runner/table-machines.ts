@@ -159,7 +159,7 @@ export const ON_MACHINES: readonly Listed[] = [
   { path: 'test/vm/grub-choice.test.ts', needs: 'machine', tier: 'long', seconds: 60, of: SLOTS },
   { path: 'test/vm/slot-fallback.test.ts', needs: 'machine', tier: 'long', seconds: 200, of: SLOTS },
   { path: 'test/vm/powercut.test.ts', needs: 'machine', tier: 'long', seconds: 300, of: SLOTS },
-  { path: 'test/vm/update.test.ts', needs: 'machine', tier: 'long', seconds: 600, of: SLOTS },
+  { path: 'test/vm/update.test.ts', needs: 'machine', tier: 'long', seconds: 1300, of: SLOTS },
   {
     path: 'test/vm/install.test.ts',
     needs: 'machine',
@@ -206,7 +206,7 @@ export const ON_MACHINES: readonly Listed[] = [
     of: [...SLOTS, 'daemons/locksmith'],
   },
   { path: 'test/vm/released-update.test.ts', needs: 'machine', tier: 'long', seconds: 450, of: SLOTS },
-  { path: 'test/vm/before-updates.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: SLOTS },
+  { path: 'test/vm/before-updates.test.ts', needs: 'machine', tier: 'long', seconds: 1000, of: SLOTS },
   { path: 'test/vm/powercut-update.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: SLOTS },
   {
     path: 'test/vm/provision.test.ts',

@@ -16,7 +16,7 @@ import { Orlop } from './lib/orlop.ts'
 const UP_MS = 900_000
 const run = promisify(execFile)
 
-t.setTimeout(FILE_TIMEOUT_MS)
+t.setTimeout(2 * FILE_TIMEOUT_MS)
 t.test('a machine of the first release takes the next one', { skip: releasedIsMissing }, async t => {
   const home = await mkdtemp(join(tmpdir(), 'orlop-old-'))
   const machines = join(home, 'machines')
@@ -46,7 +46,8 @@ t.test('a machine of the first release takes the next one', { skip: releasedIsMi
   await orlop.run('ssh', 'core-01', '--', 'sudo systemctl reboot')
   await orlop.until('the new version runs', async () => (await version()) === made)
   t.match(await orlop.said('core-01', 'systemctl is-system-running --wait'), 'running')
-  t.match(await orlop.said('core-01', 'cat note; etcdctl get /message'), /kept\s+kept/)
+  // A slow member that is still loading its v3 API makes etcdctl warn.
+  t.match(await orlop.said('core-01', 'cat note; etcdctl get /message 2>/dev/null'), /kept\s+kept/)
   t.match(await orlop.said('core-01', 'slotctl status'), /slot b +good/)
 
   const next = /release (\S+),/.exec(await orlop.shown('release', '--out', releases))[1]

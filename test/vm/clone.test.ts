@@ -55,7 +55,7 @@ t.test('etcd refuses the data of the original, and starts without it', async t =
   t.match(await run('cat /run/issue.d/*'), /etcd does not start/)
   t.equal(await run('systemctl is-active etcd'), 'inactive')
   t.equal(await run('rm -r /var/lib/etcd/member; systemctl start etcd; etcdctl set /whose clone'), 'clone')
-  t.equal(await run('systemctl restart etcd; etcdctl get /whose'), 'clone')
+  t.equal(await run('systemctl restart etcd; ETCDCTL_API=2 etcdctl get /whose'), 'clone')
   await first.machine.close()
 })
 
@@ -68,5 +68,5 @@ t.test('a moved machine takes its identity back', async t => {
     machineId: original.identity.machineId,
     hostKey: original.identity.hostKey,
   })
-  t.equal(await asRoot(machine, once('etcdctl get /whose')), 'original')
+  t.equal(await asRoot(machine, once('ETCDCTL_API=2 etcdctl get /whose')), 'original')
 })
