@@ -76,7 +76,7 @@ t.test('its first start, and an update', async t => {
   )
   const slots = await said(machine, 'sudo slotctl status')
   t.comment(slots)
-  t.match(slots, /^\W*a\b.*good/m)
+  t.match(slots, /^slot a +good/m)
 
   const releases = await Releases.open(join(folder, 'releases'))
   t.teardown(() => releases.close())
