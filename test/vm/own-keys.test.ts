@@ -105,7 +105,10 @@ t.test('it refuses what Microsoft and Debian have signed', async t => {
     disk: { base: (await testImage()).images.raw, format: 'raw' },
     ...SECURE_MACHINE,
   })
-  await other.console.waitFor('Access Denied', { timeoutMs: REFUSAL_MS })
+  await t.resolves(
+    other.console.waitFor('Access Denied', { timeoutMs: REFUSAL_MS }),
+    'the firmware refuses it',
+  )
 })
 
 /** This firmware shows no factory keys. A copy of the script takes a list from /tmp, and leaves setup mode on. */
