@@ -21,25 +21,29 @@ const PCI_ETHERNET = '0x0200'
 const USB_STORAGE = '08'
 /** SCSI types of disks and optical drives. */
 const SCSI_DRIVES = ['0', '5']
-/** The longest wait for udev. coreos-cloudinit.service may wait twice, and has two minutes. */
-const UDEV_MS_MAX = 30_000
+/** The longest wait for udev to name the network cards. */
+const CARDS_MS_MAX = 30_000
+/** A drive gets as long as `udevadm settle` waits, since a boot that misses it has no user data, keys or new address. */
+const DRIVES_MS_MAX = 120_000
 /** The kernel scans a USB drive a second after it appears, and udev has nothing to do meanwhile. */
 const USB_MS_MAX = 5000
 const POLL_MS = 100
 
 /** The network cards, by PCI address. While udev has still to load a card's driver or to name it, this waits. */
 export async function readCards(root = '/'): Promise<Card[]> {
-  await waitWhile(UDEV_MS_MAX, () => isCardComing(root))
+  await waitWhile(CARDS_MS_MAX, () => isCardComing(root))
   return await cardsNow(root)
 }
 
 /**
  * Waits while a drive is on its way: a controller has no driver yet, or udev has not read the label of a disk or disc.
  * A machine whose drives are all known does not wait.
+ *
+ * @returns false if it timed out
  */
-export async function waitForDrives(root = '/'): Promise<void> {
+export async function waitForDrives(root = '/', ms = DRIVES_MS_MAX): Promise<boolean> {
   await waitWhile(USB_MS_MAX, () => lacksUsbDrive(root))
-  await waitWhile(UDEV_MS_MAX, () => isDriveComing(root))
+  return await waitWhile(ms, () => isDriveComing(root))
 }
 
 /** The optical drives in which udev has found a file system, with its type. */
@@ -153,10 +157,14 @@ function isUdevBusy(root: string): Promise<boolean> {
   return exists(root, UDEV_BUSY)
 }
 
-/** Polls until a condition ends, for `ms` at most. */
-export async function waitWhile(ms: number, holds: () => Promise<boolean>): Promise<void> {
+/** Polls until a condition ends, for `ms` at most, and tells whether it has ended. */
+export async function waitWhile(ms: number, holds: () => Promise<boolean>): Promise<boolean> {
   const end = performance.now() + ms
-  while ((await holds()) && performance.now() < end) await sleep(POLL_MS)
+  while (await holds()) {
+    if (performance.now() >= end) return false
+    await sleep(POLL_MS)
+  }
+  return true
 }
 
 /** Devices come and go while they are probed, so any error counts as absent, here and below. */

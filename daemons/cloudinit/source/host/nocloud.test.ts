@@ -201,3 +201,15 @@ t.test('devices that udev has still to handle are waited for', async t => {
     `a.network: no network interface matches eth0; there is ens18 (${MAC}). An interface without a file uses DHCP`,
   ])
 })
+
+t.test('a boot that gives up on a drive says so', async t => {
+  const { root } = await machine(t)
+  const warnings = async () =>
+    (await findConfig({ root, network: false, drivesMs: 0, log: () => undefined })).warnings
+  await put(root, { '/run/udev/queue': '' })
+  t.equal(await warnings(), undefined, 'udev is busy with other devices')
+  await put(root, { '/sys/bus/scsi/devices/2:0:0:0/type': '5' })
+  t.strictSame(await warnings(), [
+    'timed out waiting for udev to probe a drive; if that holds the configuration, restart the machine',
+  ])
+})

@@ -52,6 +52,8 @@ export interface SearchOptions extends Pick<ServiceOptions, 'reach'> {
   lookup?: LookupFunction | undefined
   /** The timeout for a local place, so that an unresponsive drive cannot block the search. */
   localMs?: number
+  /** The longest wait for udev to probe the drives. */
+  drivesMs?: number
   signal?: AbortSignal | undefined
 }
 
@@ -84,6 +86,8 @@ export interface Search {
 }
 
 const LOCAL_MS = 30_000
+const DRIVE_IS_LATE =
+  'timed out waiting for udev to probe a drive; if that holds the configuration, restart the machine'
 
 /**
  * Looks for the configuration of a machine, in the order of `SOURCES`. The first source with user data wins, and
@@ -92,8 +96,8 @@ const LOCAL_MS = 30_000
  */
 export async function findConfig(options: SearchOptions): Promise<Search> {
   const { explicit = [] } = options
-  const facts = options.facts ?? (await factsWithDrives(options))
-  const search: Search = { facts, failures: [] }
+  const search = await beginSearch(options)
+  const { facts } = search
   const isExplicit = explicit.length > 0
   const { candidates, without } = isExplicit ? explicitPlaces(explicit, facts) : placesToTry(facts)
   for (const line of without) note(line, search, options)
@@ -109,11 +113,13 @@ export async function findConfig(options: SearchOptions): Promise<Search> {
   return search
 }
 
-async function factsWithDrives({ root = '/', network }: SearchOptions): Promise<Facts> {
-  const facts = await gatherFacts(root)
-  if (network || !mayLackDrive(facts)) return facts
-  await waitForDrives(root)
-  return await gatherFacts(root)
+async function beginSearch({ root = '/', network, drivesMs, facts }: SearchOptions): Promise<Search> {
+  const search: Search = { facts: facts ?? (await gatherFacts(root)), failures: [] }
+  if (facts !== undefined || network || !mayLackDrive(search.facts)) return search
+  const isProbed = await waitForDrives(root, drivesMs)
+  search.facts = await gatherFacts(root)
+  if (!isProbed && mayLackDrive(search.facts)) search.warnings = [DRIVE_IS_LATE]
+  return search
 }
 
 function note(line: string, search: Search, { log }: SearchOptions): void {
