@@ -112,8 +112,10 @@ export async function isDriveComing(root: string): Promise<boolean> {
     if (!hasDisk && !(await exists(root, PCI, address, 'driver'))) return true
   }
   for (const name of await list(root, SCSI)) {
-    const isDrive = SCSI_DRIVES.includes(await read(root, SCSI, name, 'type'))
-    if (isDrive && !(await exists(root, SCSI, name, 'block'))) return true
+    if (!SCSI_DRIVES.includes(await read(root, SCSI, name, 'type'))) continue
+    // A drive that has appeared since the disks were listed would escape the check of labels below.
+    const [block] = await list(root, SCSI, name, 'block')
+    if (!disks.some(disk => disk.name === block)) return true
   }
   // A single disk is the system's.
   for (const { name } of disks.length > 1 ? disks : []) {

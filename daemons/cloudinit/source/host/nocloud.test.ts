@@ -172,10 +172,10 @@ t.test('devices that udev has still to handle are waited for', async t => {
       '/sys/bus/scsi/devices/2:0:0:0/type': '5',
       '/sys/bus/pci/devices/0000:00:05.0/driver': '',
     },
-    'a CD without a driver': {
+    'a CD without a driver': { '/sys/bus/scsi/devices/2:0:0:0/block/sr0': '' },
+    'a CD that got its driver after the disks were listed': {
       '/sys/block/sr0/device/type': '5',
       '/sys/block/sr0/dev': '11:0',
-      '/sys/bus/scsi/devices/2:0:0:0/block': '',
     },
     'a CD without a label': {
       '/sys/block/sda/dev': '8:0',
