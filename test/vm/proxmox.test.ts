@@ -9,12 +9,12 @@ import t from 'tap'
 import { sha512crypt } from '../../daemons/cloudinit/cloudconfig/crypt.ts'
 import { patience } from '../lib/pace.ts'
 import { configDriveFiles, noCloudFiles, PROXMOX_DNS } from '../lib/proxmox.ts'
-import { FILE_TIMEOUT_MS, machineFolder, SLOW_COMMAND_MS } from './lib/guest.ts'
+import { FILE_TIMEOUT_MS, GUEST_CPUS, machineFolder, SLOW_COMMAND_MS } from './lib/guest.ts'
 import { openLaboratory } from './lib/image.ts'
 import { AGENT_SOCKET, discOf, MAC, proxmoxHost, proxmoxImage } from './lib/proxmox.ts'
 
 t.setTimeout(FILE_TIMEOUT_MS)
-t.jobs = 2
+t.jobs = GUEST_CPUS
 
 const OTHER_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGG5VSpRJdSYPaTvaDeLdEEkwz7LhSHo8mSAlAOJ4xOa other'
 const PASSWORD = 'open-sesame'
@@ -50,7 +50,7 @@ async function askAgent(folder: string, commands: string[]) {
 }
 
 async function shutDown(t, machine) {
-  if (!t.passing()) t.comment(await said(machine, JOURNAL))
+  if (!t.passing()) t.comment(await said(machine, `${JOURNAL} -u 'orlop-extensions*' -u qemu-guest-agent`))
   await machine.powerdown()
 }
 

@@ -18,6 +18,8 @@ export const MAC = 'bc:24:11:00:00:01'
 export const AGENT_SOCKET = 'agent.sock'
 
 const BOOT_MS = patience(300_000)
+/** Proxmox's default, under a model number for which Linux does not isolate page tables: that is slow to emulate. */
+const PROCESSOR = 'kvm64,family=6,model=54'
 const DRIVE = 'cloudinit.iso'
 const HEAD_SECTOR = 16
 /** Proxmox's drive has this size, whatever is on it. */
@@ -88,7 +90,7 @@ function asProxmox(args: readonly string[], address: string, uuid: string): stri
   // biome-ignore format: each flag stands beside its value
   return [
     ...kept.map(word => word.replace('-:22', `-${address}:22,restrict=on`)),
-    '-cpu', 'kvm64', '-smbios', `type=1,uuid=${uuid}`,
+    '-cpu', PROCESSOR, '-smbios', `type=1,uuid=${uuid}`,
     '-chardev', `socket,id=qga0,path=${AGENT_SOCKET},server=on,wait=off`,
     '-drive', `if=none,id=cloudinit,file=${DRIVE},format=raw,media=cdrom`,
     ...DEVICES.flatMap(device => ['-device', device]),
