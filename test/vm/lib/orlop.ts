@@ -7,6 +7,8 @@ const MAIN = join(ROOT, 'build/cli/main.ts')
 /** `SOON_MS` bounds a wait. The longest is a unit's move: 30 s until a heartbeat expires, then Docker's first start. */
 const SOON_MS = 180_000
 const LOOK_MS = 1000
+/** A login costs an emulated machine seconds, most of them to start systemd's user manager. The connection ends with QEMU. */
+const ONE_LOGIN = ['-oControlMaster=auto', '-oControlPath=tests.sock', '-oControlPersist=600']
 
 /** `Shown` holds a command's terminal output and exit status. */
 export interface Shown {
@@ -55,7 +57,7 @@ export class Orlop {
 
   /** `said` runs a command on a machine and returns its output. The command must succeed. */
   async said(machine: string, command: string): Promise<string> {
-    return await this.shown('ssh', machine, '--', command)
+    return await this.shown('ssh', machine, '--', ...ONE_LOGIN, command)
   }
 
   /** `until` polls until the condition holds. */
