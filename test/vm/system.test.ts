@@ -48,7 +48,9 @@ t.test('a machine, and what it stands on', async t => {
   t.teardown(() => machine.close())
   await machine.waitBoot()
 
-  await t.test('opens what the documentation says', t => checkPorts(t, machine, /every machine/, ['22/tcp']))
+  await t.test('opens what the documentation says', async t =>
+    checkPorts(t, await said(machine, SOCKETS), /every machine/, ['22/tcp']),
+  )
 
   await t.test('has long time slices under emulation, and only there', async t => {
     const read = 'mount -t debugfs debugfs /tmp && cat /tmp/sched/base_slice_ns /tmp/sched/features'
