@@ -1,4 +1,5 @@
 import { type Runner, runProgram } from '../../apply/host/machine.ts'
+import type { Warn } from '../../metadata/json.ts'
 import type { Cloud } from '../clouds/cloud.ts'
 import { askInstance, type SavedCloud } from '../clouds/instance.ts'
 import { readMounted } from './configdrive.ts'
@@ -34,16 +35,15 @@ export async function readCloud(
   const { skipsUserData = false } = options
   const isSaved = saved.instance !== undefined && (skipsUserData || saved.userData !== undefined)
   const timing = { ...(isSaved ? { deadlineMs: SAVED_DEADLINE_MS } : {}), ...options.timing }
-  const service = new Service(cloud, { ...options, timing, cards: await readCards(options.root) })
   const reading = newReading(cloud.name)
+  const warn = warnerOf(reading)
+  const service = new Service(cloud, { ...options, timing, cards: await readCards(options.root, { warn }) })
   const answers = { ...saved }
   const encoded = async (read: () => Promise<Uint8Array | undefined>) => {
     const bytes = await readPart(reading, read)
     return bytes && Buffer.from(bytes).toString('base64')
   }
-  const instance = await readPart(reading, () =>
-    service.run(session => askInstance(cloud, session), warnerOf(reading)),
-  )
+  const instance = await readPart(reading, () => service.run(session => askInstance(cloud, session), warn))
   if (instance !== undefined) answers.instance = { files: saved.instance?.files ?? [], ...instance }
   if (!skipsUserData) {
     // After invalid metadata, a new machine tries once: its user data may have the keys that let somebody in.
@@ -51,7 +51,7 @@ export async function readCloud(
     if (instance !== undefined || !isSaved)
       answers.userData =
         (await encoded(() => service.run(cloud.userData, undefined, tries))) ?? saved.userData
-    answers.discData ??= await encoded(() => readDisc(cloud, options))
+    answers.discData ??= await encoded(() => readDisc(cloud, options, warn))
     const userData = answers.userData === '' ? answers.discData : answers.userData
     if (userData) reading.userData = Buffer.from(userData, 'base64')
     reading.isBroken = !userData && reading.problems.length > 0 && !isSaved
@@ -64,10 +64,14 @@ export async function readCloud(
   return { reading, answers }
 }
 
-async function readDisc({ discFile }: Cloud, options: CloudOptions): Promise<Uint8Array | undefined> {
+async function readDisc(
+  { discFile }: Cloud,
+  options: CloudOptions,
+  warn: Warn,
+): Promise<Uint8Array | undefined> {
   const { root = '/', run = runProgram } = options
   if (discFile === undefined) return undefined
-  for (const disc of await loadedDiscs(root)) {
+  for (const disc of await loadedDiscs(root, { warn })) {
     // Linux shows the names of a plain ISO 9660 in lower case.
     const bytes = await readMounted(
       { ...disc, isShare: false, what: 'disc' },

@@ -28,10 +28,20 @@ const DRIVES_MS_MAX = 120_000
 /** The kernel scans a USB drive a second after it appears, and udev has nothing to do meanwhile. */
 const USB_MS_MAX = 5000
 const POLL_MS = 100
+export const DRIVE_IS_LATE =
+  'timed out waiting for udev to probe a drive; if that holds the configuration, restart the machine'
+const CARD_IS_LATE =
+  'timed out waiting for udev to name a network card; if an address is missing, restart the machine'
+
+/** A wait for udev. After `ms` it warns, and the devices that exist by then are used. */
+interface Wait {
+  warn?: (line: string) => void
+  ms?: number
+}
 
 /** The network cards, by PCI address. While udev has still to load a card's driver or to name it, this waits. */
-export async function readCards(root = '/'): Promise<Card[]> {
-  await waitWhile(CARDS_MS_MAX, () => isCardComing(root))
+export async function readCards(root = '/', { warn, ms = CARDS_MS_MAX }: Wait = {}): Promise<Card[]> {
+  if (!(await waitWhile(ms, () => isCardComing(root)))) warn?.(CARD_IS_LATE)
   return await cardsNow(root)
 }
 
@@ -47,8 +57,11 @@ export async function waitForDrives(root = '/', ms = DRIVES_MS_MAX): Promise<boo
 }
 
 /** The optical drives in which udev has found a file system, with its type. */
-export async function loadedDiscs(root = '/'): Promise<{ source: string; type: string }[]> {
-  await waitForDrives(root)
+export async function loadedDiscs(
+  root = '/',
+  { warn, ms }: Wait = {},
+): Promise<{ source: string; type: string }[]> {
+  if (!(await waitForDrives(root, ms))) warn?.(DRIVE_IS_LATE)
   const discs: { source: string; type: string }[] = []
   for (const name of (await list(root, BLOCK)).filter(name => /^sr\d+$/.test(name))) {
     const data = await read(root, UDEV_DATA, `b${await read(root, BLOCK, name, 'dev')}`)

@@ -45,12 +45,12 @@ export async function withDriveNetwork(search: Search, options: DriveOptions): P
   const text = await readHint(path)
   const kept = parseDriveNetwork(text)
   if (search.drive === undefined && kept === undefined) return search
-  const cards = await readCards(root)
   const result = { ...search, trail: [...(search.trail ?? [])], warnings: [...(search.warnings ?? [])] }
+  const cards = await readCards(root, { warn: line => result.warnings.push(line) })
   const found = { ...(main ?? emptyFound(path)) }
   if (search.drive !== 'read' && found.networkFiles.length === 0 && kept !== undefined) {
     const isOwn = kept.cards.some(mac => cards.some(card => card.mac === mac))
-    if (!isOwn && search.drive === undefined) return search
+    if (!isOwn && search.drive === undefined) return result
     found.networkFiles = isOwn ? kept.files : []
     if (found.networkFiles.length > 0)
       result.trail.push(

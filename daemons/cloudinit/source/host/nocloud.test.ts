@@ -7,7 +7,14 @@ import t, { type Test } from 'tap'
 import { noCloudFiles } from '../../../../test/lib/proxmox.ts'
 import { substitutesOf } from '../drivenetwork.ts'
 import { parseNoCloudMetadata } from '../nocloud.ts'
-import { isCardComing, isDriveComing, readCards, unmatchedNetworkFiles, waitForDrives } from './devices.ts'
+import {
+  isCardComing,
+  isDriveComing,
+  loadedDiscs,
+  readCards,
+  unmatchedNetworkFiles,
+  waitForDrives,
+} from './devices.ts'
 import { withDriveNetwork } from './drivenetwork.ts'
 import { findConfig } from './sources.ts'
 
@@ -212,4 +219,20 @@ t.test('a boot that gives up on a drive says so', async t => {
   t.strictSame(await warnings(), [
     'timed out waiting for udev to probe a drive; if that holds the configuration, restart the machine',
   ])
+})
+
+t.test('a wait for a network card or a disc warns when it times out', async t => {
+  const { root } = await machine(t)
+  const warnings = []
+  const wait = { ms: 0, warn: line => warnings.push(line) }
+  const look = async () => [(await readCards(root, wait)).length, await loadedDiscs(root, wait)]
+  await look()
+  t.strictSame(warnings, [], 'udev has finished')
+  await put(root, {
+    '/run/udev/queue': '',
+    [`${CARD}/ifindex`]: '2',
+    '/sys/bus/scsi/devices/2:0:0:0/type': '5',
+  })
+  t.strictSame(await look(), [1, []], 'the devices that exist are used')
+  t.match(warnings, [/^timed out .* network card; /, /^timed out .* drive; /])
 })

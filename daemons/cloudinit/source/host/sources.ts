@@ -23,7 +23,7 @@ import {
 import { decodeCustomData } from '../waagent.ts'
 import { readCloud } from './cloud.ts'
 import { readConfigDrive, readMounted } from './configdrive.ts'
-import { readCards, waitForDrives } from './devices.ts'
+import { DRIVE_IS_LATE, readCards, waitForDrives } from './devices.ts'
 import { gatherFacts } from './facts.ts'
 import { type FetchTiming, fetchUrl, shownUrl } from './fetch.ts'
 import { readBounded, USER_DATA_BYTES_MAX } from './files.ts'
@@ -86,8 +86,6 @@ export interface Search {
 }
 
 const LOCAL_MS = 30_000
-const DRIVE_IS_LATE =
-  'timed out waiting for udev to probe a drive; if that holds the configuration, restart the machine'
 
 /**
  * Looks for the configuration of a machine, in the order of `SOURCES`. The first source with user data wins, and
@@ -208,8 +206,12 @@ async function readPlace(
     search.failures.push(line)
     options.log(line)
   }
+  const warn = (line: string) => {
+    search.warnings = [...(search.warnings ?? []), line]
+  }
   try {
-    const cards = isDrive(source) || candidate.kind === 'directory' ? await readCards(options.root) : []
+    const cards =
+      isDrive(source) || candidate.kind === 'directory' ? await readCards(options.root, { warn }) : []
     const reading = needsNetwork(candidate)
       ? await read(candidate, cards, options)
       : await withDeadline(read(candidate, cards, options), options.localMs ?? LOCAL_MS)
