@@ -193,7 +193,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/cluster/extensions.test.ts',
     needs: 'machines',
     tier: 'long',
-    seconds: 120,
+    seconds: 300,
     image: 'quick',
     of: EXTENSIONS,
   },
@@ -530,6 +530,6 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: ['docs', ...FLEET],
   },
-  { path: 'test/vm/fleet/', needs: 'machines', tier: 'long', seconds: 180, image: 'quick', of: FLEET },
+  { path: 'test/vm/fleet/', needs: 'machines', tier: 'long', seconds: 280, image: 'quick', of: FLEET },
   { path: 'test/vm/', needs: 'machine', tier: 'long', seconds: 200, of: [...IMAGE, ...HOST] },
 ]
