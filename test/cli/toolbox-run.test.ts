@@ -44,6 +44,12 @@ t.test(
     t.strictSame(stored(), [])
 
     t.match(run([...enter, 'sh', '-c', 'echo $FROM_IMAGE $http_proxy; exit 7']), /\n1 http:\/\/proxy\n7$/)
+    const files = join(root, 'var/lib/toolbox/hub+box:1/root')
+    t.strictSame(
+      readdirSync(files, { recursive: true }).sort(),
+      ['dev', 'etc', 'etc/passwd', 'media', 'media/root', 'proc', 'run', 'sys'],
+      'runc has no folder to create',
+    )
     t.equal(run([...enter, 'true'], 'images pull'), '0', 'it is downloaded once')
     t.match(run(['enter', 'hub/box:1', 'ghost']), /has no account 'ghost'.*\n1$/)
 

@@ -53,8 +53,8 @@ echo '{"at":"2026-01-01T00:00:00Z","slot":"b","version":"0.0.1","reason":"plante
   sudo tee -a /var/lib/update_engine/boots.jsonl
 sudo nft "add table inet mine { comment \\"${MARK}-nft\\"; }"
 update_engine_client -check_for_update || sudo update_engine_client -check_for_update
-mkdir /tmp/esp; sudo mount /run/orlop/dev/esp /tmp/esp
-sudo sed -i 's/ audit=0/ audit=0 word=${MARK}-kernel ${MARK}-bare/' /tmp/esp/a/slot.cfg; sudo umount /tmp/esp
+mkdir /tmp/esp; sudo flock /run/orlop/esp.lock sh -ec "mount /run/orlop/dev/esp /tmp/esp
+  sed -i 's/ audit=0/ audit=0 word=${MARK}-kernel ${MARK}-bare/' /tmp/esp/a/slot.cfg; umount /tmp/esp"
 until systemctl is-failed --quiet app.service; do sleep 1; done`
 /** An emulated machine on a busy host can need more than the usual 10 s for a command. */
 const SUPPORT = `orlop-support --timeout ${Math.ceil(patience(30_000) / 1000)}`
@@ -94,7 +94,7 @@ t.test('toolbox without Docker', async t => {
     await tried(`${wrong} toolbox true`),
     /cannot download docker.io\/library\/busybox:none: .*\nstatus 1$/,
   )
-  const both = await tried('toolbox touch /one & toolbox touch /two; wait $!')
+  const both = await tried('toolbox touch /one & toolbox touch /two && wait $!')
   t.match(both, /status 0$/, 'two first runs at once')
   t.equal(both.match(/downloading/g)?.length, 1, 'share one download')
   const look = `ls /one /two; cat /proc/1/comm /media/root/etc/hostname; ls /media/root/run/orlop/boot-complete /dev/vda
