@@ -54,7 +54,8 @@ async function withSecret(t: Test, lab: Lab): Promise<void> {
   await lab.untilMeshed(BOTH)
   await lab.until(1, within('web1', get(at[2]!)), at[1]!)
   t.equal(await lab.until(1, lookUp('web2'), at[2]!), at[2])
-  t.equal(await lab.asked(1, 'pgrep -c meshd'), '1', 'one daemon keeps the tunnels')
+  // flanneld notices the secret only when its watch ends, and leaves the link alone until then.
+  t.equal(await lab.until(1, 'pgrep -c meshd', '1'), '1', 'one daemon keeps the tunnels')
   await lab.reboot(2)
   await lab.until(1, within('web1', get(at[2]!)), at[1]!)
   await expectReach(t, lab)
