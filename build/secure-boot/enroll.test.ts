@@ -24,7 +24,8 @@ const DEFAULTS = { dbDefault: '\x06\0\0\0vendor', dbxDefault: '\x06\0\0\0revoked
 const PROGRAMS = {
   id: 'echo 0',
   'systemd-detect-virt': '[ "$MACHINE" = virtual ]',
-  mount: 'cp -r keys "$6"',
+  // It fails unless the lock of the ESP is held.
+  mount: '! flock --nonblock esp.lock true && cp -r keys "$6"',
   umount: 'rm -r "$1/keys"',
   chattr: '[ "$1" = -i ] && touch "mutable-$(basename "$2")"',
   dd: `file=\${2#of=}; name=$(basename "$file")
@@ -54,7 +55,8 @@ function enroll(
     ),
   })
   for (const name of Object.keys(PROGRAMS)) chmodSync(join(cwd, 'bin', name), 0o755)
-  writeFileSync(join(cwd, 'enroll'), SCRIPT.replace(/^variables=.*$/m, 'variables=efivars'))
+  const script = SCRIPT.replace(/^variables=.*$/m, 'variables=efivars').replaceAll('/run/orlop/', '')
+  writeFileSync(join(cwd, 'enroll'), script)
   const { status, stdout, stderr } = spawnSync('sh', ['enroll', ...words], {
     cwd,
     env: { PATH: `${cwd}/bin:${process.env.PATH}`, TMPDIR: cwd, ...env },
