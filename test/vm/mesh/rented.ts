@@ -164,9 +164,10 @@ async function largeMtu(t: Test, lab: Lab): Promise<void> {
 
 async function shortNames(t: Test, lab: Lab): Promise<void> {
   // The names that nobody has must not leave the test.
+  // A search domain goes with its server: musl gives up at one that nobody answers for.
   await lab.said(
     1,
-    `for card in $(ls /sys/class/net | grep ^e); do resolvectl dns $card ''; done
+    `for card in $(ls /sys/class/net | grep ^e); do resolvectl dns $card ''; resolvectl domain $card ''; done
     ${writing('/var/musl', await muslFiles(), 755)}`,
   )
   await lab.said(2, web('agent', '--network host').replace('0.0.0.0:80', '0.0.0.0:81'))
