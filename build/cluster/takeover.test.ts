@@ -1,10 +1,11 @@
-import { cp, readFile, writeFile } from 'node:fs/promises'
+import { appendFile, cp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { disk, keyOf } from '../../test/lib/servers/reports.ts'
 import { create, erased, members, World } from '../../test/lib/servers/world.ts'
 import { apply } from './host/apply.ts'
 import { remove } from './host/remove.ts'
+import { Unreachable } from './host/shell.ts'
 
 const SURE = { isDryRun: false, isSure: true }
 const READS = ['look', 'survey']
@@ -181,4 +182,37 @@ t.test('apply', async t => {
   await writeFile(logins, `${keyOf('bob')} bob\n`)
   await t.rejects(apply(await world.session(), SURE), /core-01 lets you in no more/)
   t.strictSame(haveBob(), [1], 'a lock-out stops at the first machine')
+})
+
+t.test('after a broken connection, a login from before the end of the change confirms nothing', async t => {
+  const folder = t.testdir()
+  const world = new World(folder, 1)
+  await create(world, [1])
+  await appendFile(join(folder, 'cluster/authorized_keys'), `${keyOf('bob')} bob\n`)
+  const session = await world.session()
+  const { machine } = session.reach
+  let [hasBegun, isClosed] = [false, false]
+  session.reach.machine = async (one, isOwn) => {
+    const shell = await machine(one)
+    let isLoggedIn = !isOwn
+    return {
+      async hangUp() {
+        isLoggedIn = !isOwn
+      },
+      async run(script, options) {
+        if (script.name === 'applying the configuration') {
+          hasBegun = true
+          throw new Unreachable(one.name, 'Broken pipe')
+        }
+        if (isClosed && !isLoggedIn) throw new Unreachable(one.name, 'Permission denied')
+        isLoggedIn = true
+        // The change goes on alone, and shuts the door behind the first new login.
+        isClosed ||= hasBegun && isOwn
+        return await shell.run(script, options)
+      },
+    }
+  }
+  const since = world.log.length
+  await t.rejects(apply(session, SURE), /core-01 lets you in no more/)
+  t.notMatch(changes(world, since).join('\n'), 'confirming')
 })

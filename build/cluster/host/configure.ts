@@ -6,8 +6,8 @@ import { readFindings } from '../../host/findings.ts'
 import { type Change, changeOf, type Wanted } from '../changes.ts'
 import type { Applied } from '../lineage.ts'
 import type { Login } from '../logins.ts'
-import { linesOf } from '../script.ts'
-import { applyScript, confirmScript, UNDO_S } from '../scripts/apply.ts'
+import { linesOf, type Script } from '../script.ts'
+import { AWAIT_APPLY, applyScript, confirmScript, UNDO_S } from '../scripts/apply.ts'
 import type { Machine, Settings } from '../settings.ts'
 import { answering, type Seen, type Surveyed } from '../survey.ts'
 import { userDataOf } from '../user-data.ts'
@@ -102,12 +102,14 @@ export async function configure(
   const { name } = machine
   await shown(session, `${name}: applying the configuration`, async () => {
     const shell = await session.reach.machine(machine)
+    let isCut = false
     // A change of the network may cut the connection. The machine then goes on alone, and has the errors in its log.
     const errors = await shell
       .run(applyScript(seen.identity!, wanted, change))
       .catch(async (error: unknown) => {
         if (!(error instanceof Unreachable)) throw error
         await shell.hangUp()
+        isCut = true
         return `the connection broke: ${error.reason}`
       })
     const fresh = await session.reach.machine(machine, true)
@@ -117,16 +119,20 @@ export async function configure(
         `${name} lets you in no more (${why})`,
         `it undoes the change within ${UNDO_S / 60} minutes${restart}`,
       )
-    const confirm = async (): Promise<Look<string>> => {
+    const attempt = async (script: Script): Promise<Look<string>> => {
       try {
-        return { value: await fresh.run(confirmScript(errors === '', record)) }
+        return { value: await fresh.run(script) }
       } catch (error) {
         if (!(error instanceof Unreachable)) throw error
         if (error.isRefused) throw locked(error.reason)
         return { why: error.reason }
       }
     }
-    await until(session, CONFIRM_MS_MAX, confirm, locked).finally(() => fresh.hangUp())
+    const logInAndRun = (script: Script) =>
+      until(session, CONFIRM_MS_MAX, () => attempt(script), locked).finally(() => fresh.hangUp())
+    // A login from before the end of the change proves nothing.
+    if (isCut) await logInAndRun(AWAIT_APPLY)
+    await logInAndRun(confirmScript(errors === '', record))
     if (errors !== '')
       throw new UserError(
         `${name} has applied only a part: ${printable(linesOf(errors).join('; '))}`,

@@ -7,9 +7,10 @@ import { STOP_LISTENING } from '../proof.ts'
 import { type Code, putFile, type Script, script, sh } from '../script.ts'
 import { USER_DATA_FILE } from '../user-data.ts'
 import { RECORD_FILE, STATE_FOLDER, UNDO_FOLDER, UNFINISHED_FILE } from './places.ts'
+import { settling } from './settle.ts'
 
 export const UNDO_S = 120
-/** The units' commands are not waited for, so this is far more than a configuration takes. */
+/** cloudinit does not wait for the units' commands, so this is far more than a configuration takes. */
 const CLOUDINIT_S_MAX = 300
 const UNIT = '/etc/systemd/system/orlop-cluster-undo'
 const WANTS = '/etc/systemd/system/timers.target.d/orlop-cluster-undo.conf'
@@ -82,6 +83,9 @@ networkctl reload`
 
 /** `applyScript` changes a machine. It prints nothing, or the errors of a configuration that was applied in part. */
 export function applyScript(identity: Identity, wanted: Wanted, { isLoginsOnly }: Change): Script {
+  const change = sh`${networkCode(identity, wanted)}
+status=0
+${CLOUDINIT} > ${LOG} 2>&1 || status=$?`
   return script(
     'applying the configuration',
     sh`trap '' HUP PIPE
@@ -92,10 +96,13 @@ ${isLoginsOnly ? sh`` : sh`touch ${`${UNDO_FOLDER}/restarts`}`}
 touch ${UNFINISHED_FILE}
 sync -f ${STATE_FOLDER}
 ${putFile(USER_DATA_FILE, wanted.userData, '600')}
-${networkCode(identity, wanted)}
-${CLOUDINIT} > ${LOG} 2>&1 || { grep -i error ${LOG} || tail -n 1 ${LOG}; echo; } | head -n 3`,
+${isLoginsOnly ? change : settling(change)}
+[ $status = 0 ] || { grep -i error ${LOG} || tail -n 1 ${LOG}; echo; } | head -n 3`,
   )
 }
+
+/** `AWAIT_APPLY` ends when no change is under way. */
+export const AWAIT_APPLY: Script = script('waiting for the configuration', TAKE_TURN)
 
 /** `confirmScript` keeps the change. It runs over a new connection, which is the proof that users still get in. */
 export function confirmScript(hasEndedWell: boolean, record?: Applied): Script {

@@ -7,12 +7,14 @@ import { NO_BUILDER, Operator, openSite } from './lib/operator.ts'
 import { eventually, inOrder } from './lib/steps.ts'
 
 const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
+/** It is slow, so that a login which does not wait for it always gets in. */
 const DROP_SSH = `coreos:
   units:
     - name: closed.service
       command: start
       content: |
         [Service]
+        ExecStartPre=sleep 15
         ExecStart=nft 'add table inet closed; add chain inet closed in { type filter hook input priority 0; }; add rule inet closed in tcp dport 22 tcp flags syn drop'
 `
 
