@@ -111,7 +111,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/arm64/machine.test.ts',
     needs: 'machine',
     tier: 'long',
-    seconds: 1200,
+    seconds: 2400,
     of: [...IMAGE, ...SLOTS],
   },
   { path: 'test/vm/arm64/mixed.test.ts', needs: 'machines', tier: 'long', seconds: 1700, of: RESTARTS },

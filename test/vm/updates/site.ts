@@ -1,7 +1,9 @@
-import { cp } from 'node:fs/promises'
+import { cp, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Arch } from '#lib/architecture.ts'
+import { FILES } from '../../../build/vm/machine/arguments.ts'
+import { Transcript } from '../../../build/vm/machine/transcript.ts'
 import { patience } from '../../lib/pace.ts'
 import type { Lab } from '../apps/lab.ts'
 import { useDockerOf } from '../apps/laptop.ts'
@@ -122,11 +124,20 @@ export class Site {
   async untilBack(machine: string, boots: number): Promise<MachineState> {
     let state: MachineState | undefined
     await this.until(`boot ${boots} of ${machine}`, async () => {
+      // Each login would take seconds of the processor from a boot that has a deadline.
+      if (await this.#isBooting(machine)) return false
       state = await this.stateOf(machine)
       return state !== undefined && state.boots >= boots && state.isConfirmed && !state.mayHoldLock
     })
     this.note(`${machine} is back: ${JSON.stringify(state)}`)
     return state!
+  }
+
+  async #isBooting(machine: string): Promise<boolean> {
+    const transcript = new Transcript()
+    transcript.append(await readFile(join(this.lab.orlop.home, 'machines', machine, FILES.consoleLog)))
+    const boot = transcript.boots.at(-1)
+    return boot !== undefined && boot.version === undefined
   }
 
   /** Waits for something that may take a machine's whole turn. */
