@@ -216,3 +216,21 @@ t.test('after a broken connection, a login from before the end of the change con
   await t.rejects(apply(session, SURE), /core-01 lets you in no more/)
   t.notMatch(changes(world, since).join('\n'), 'confirming')
 })
+
+t.test('a unit that outlasts the wait is named, and is no error', async t => {
+  const folder = t.testdir()
+  const world = new World(folder, 1)
+  await create(world, [1])
+  await appendFile(join(folder, 'cluster/authorized_keys'), `${keyOf('bob')} bob\n`)
+  const session = await world.session()
+  const { machine } = session.reach
+  session.reach.machine = async one => {
+    const shell = await machine(one)
+    const run = async (script, options) =>
+      (await shell.run(script, options)) +
+      (script.name === 'applying the configuration' ? 'pending job: firewall.service\n' : '')
+    return { ...shell, run }
+  }
+  await apply(session, SURE)
+  t.match(world.printed.join('\n'), 'core-01: still waiting for firewall.service.')
+})

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { nextRecord, revisionOf } from '../lineage.ts'
 import { ROTATE } from '../scripts/members.ts'
 import { builderOf, type Settings } from '../settings.ts'
@@ -101,7 +102,13 @@ async function change(
   const server = updateServerOf(session)
   if (answering(cluster).some(({ machine }) => machine === server)) await stock(session, cluster, server!)
   const joined = cluster.filter(({ seen }) => seen?.secret !== undefined)
-  for (const pending of pendingOf(folder, joined)) await configure(session, pending, next)
+  for (const pending of pendingOf(folder, joined)) {
+    const units = printable((await configure(session, pending, next)).join(', '))
+    if (units !== '')
+      session.print(
+        `${pending.machine.name}: still waiting for ${units}. The change stays; check that you can log in afterwards.`,
+      )
+  }
   await record(session, cluster)
   const speaker = speakerOf(cluster)
   if (speaker !== undefined) {

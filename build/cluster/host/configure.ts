@@ -6,8 +6,9 @@ import { readFindings } from '../../host/findings.ts'
 import { type Change, changeOf, type Wanted } from '../changes.ts'
 import type { Applied } from '../lineage.ts'
 import type { Login } from '../logins.ts'
-import { linesOf, type Script } from '../script.ts'
+import type { Script } from '../script.ts'
 import { AWAIT_APPLY, applyScript, confirmScript, UNDO_S } from '../scripts/apply.ts'
+import { readSettled } from '../scripts/settle.ts'
 import type { Machine, Settings } from '../settings.ts'
 import { answering, type Seen, type Surveyed } from '../survey.ts'
 import { userDataOf } from '../user-data.ts'
@@ -93,18 +94,22 @@ export function pendingLines(pending: readonly Pending[]): string[] {
   ])
 }
 
-/** `configure` changes one machine, and confirms that by a new login. @throws UserError */
+/**
+ * `configure` changes one machine, and confirms that by a new login.
+ * @returns the units that this login has not waited for
+ * @throws UserError
+ */
 export async function configure(
   session: Session,
   { machine, seen, wanted, change }: Pending,
   record?: Applied,
-): Promise<void> {
+): Promise<string[]> {
   const { name } = machine
-  await shown(session, `${name}: applying the configuration`, async () => {
+  return await shown(session, `${name}: applying the configuration`, async () => {
     const shell = await session.reach.machine(machine)
     let isCut = false
     // A change of the network may cut the connection. The machine then goes on alone, and has the errors in its log.
-    const errors = await shell
+    const output = await shell
       .run(applyScript(seen.identity!, wanted, change))
       .catch(async (error: unknown) => {
         if (!(error instanceof Unreachable)) throw error
@@ -112,6 +117,7 @@ export async function configure(
         isCut = true
         return `the connection broke: ${error.reason}`
       })
+    const { units, lines: errors } = readSettled(output)
     const fresh = await session.reach.machine(machine, true)
     const restart = change.isLoginsOnly ? '' : ', and restarts'
     const locked = (why: string) =>
@@ -132,11 +138,12 @@ export async function configure(
       until(session, CONFIRM_MS_MAX, () => attempt(script), locked).finally(() => fresh.hangUp())
     // A login from before the end of the change proves nothing.
     if (isCut) await logInAndRun(AWAIT_APPLY)
-    await logInAndRun(confirmScript(errors === '', record))
-    if (errors !== '')
+    await logInAndRun(confirmScript(errors.length === 0, record))
+    if (errors.length > 0)
       throw new UserError(
-        `${name} has applied only a part: ${printable(linesOf(errors).join('; '))}`,
+        `${name} has applied only a part: ${printable(errors.join('; '))}`,
         'mend that, and type the command again',
       )
+    return units
   })
 }

@@ -81,7 +81,7 @@ ${putFile(IDENTITY_FILE, next)}
 networkctl reload`
 }
 
-/** `applyScript` changes a machine. It prints nothing, or the errors of a configuration that was applied in part. */
+/** `applyScript` changes a machine. It prints what `settling` does, and the errors if it has applied only a part. */
 export function applyScript(identity: Identity, wanted: Wanted, { isLoginsOnly }: Change): Script {
   const change = sh`${networkCode(identity, wanted)}
 status=0
@@ -97,7 +97,7 @@ touch ${UNFINISHED_FILE}
 sync -f ${STATE_FOLDER}
 ${putFile(USER_DATA_FILE, wanted.userData, '600')}
 ${isLoginsOnly ? change : settling(change)}
-[ $status = 0 ] || { grep -i error ${LOG} || tail -n 1 ${LOG}; echo; } | head -n 3`,
+[ $status = 0 ] || { grep -i error ${LOG} || tail -n 1 ${LOG} | grep '[^[:space:]]' || echo "cloudinit has ended with status $status"; } | head -n 3`,
   )
 }
 
