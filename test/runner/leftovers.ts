@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** `MARK` is the variable by which the processes of a program are known, whatever group or session they went to. */
-const MARK = 'ORLOP_TEST_PROGRAM'
+export const MARK = 'ORLOP_TEST_PROGRAM'
 /** While one is looked for, another may be started by one that is about to end. */
 const ROUNDS_MAX = 5
 
@@ -16,7 +16,7 @@ export function marked(env: Record<string, string | undefined>): {
   return { env: { ...env, [MARK]: `${env[MARK] ?? ''}/${name}` }, name }
 }
 
-/** `endMarked` kills what a program has left: emulators and terminals are in sessions of their own. */
+/** `endMarked` kills what a program has left: daemons and terminals are in sessions of their own. */
 export function endMarked(name: string): void {
   const ended = new Set<string>()
   for (let round = 0; round < ROUNDS_MAX; round++) {

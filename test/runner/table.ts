@@ -14,6 +14,7 @@ const SLOW: Readonly<Record<string, readonly string[]>> = {
   'test/fleet/templates': FLEET,
   'test/locksmith/etcd': ['daemons/locksmith'],
   'test/release/waiting': ['update-engine'],
+  'test/runner/leftovers': ['test/runner'],
   'test/runner/runner': ['test/runner'],
   'update-engine/server/agent': ['update-engine'],
   'update-engine/server/rollout/simulation': ['update-engine'],

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { MARK } from '../../runner/leftovers.ts'
 import { ROOT } from './image.ts'
 
 /**
@@ -34,7 +35,8 @@ export function keepMachines(home: string): Keeper {
   const keeper = spawn('/bin/sh', ['-c', SCRIPT, 'sh', ...destroy], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
-    env: { ...process.env, ORLOP_HOME: home },
+    // The runner kills what has the mark. QEMU inherits no variables, so it would outlive a marked keeper.
+    env: { ...process.env, [MARK]: undefined, ORLOP_HOME: home },
   })
   return {
     async end() {
