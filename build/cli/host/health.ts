@@ -2,7 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
 import { checkMember, verdictLine } from '#lib/etcd/host/health.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
-import { Ssh } from '../../vm/machine/host/ssh.ts'
+import { LOGIN_GRACE_MS, Ssh } from '../../vm/machine/host/ssh.ts'
 import { type Connect, TunnelTransport } from '../../vm/machine/host/tunnel.ts'
 import type { CliContext } from '../command.ts'
 import { leftBooting } from './boot.ts'
@@ -52,7 +52,7 @@ export async function waitHealthy(
   const ssh = new Ssh(first!.folder, host.programs, { user: 'core', port, isShared: true })
   const task = context.progress.begin('Waiting for the etcd cluster')
   if (mustLogIn)
-    await unlessAborted(ssh.waitReady(LOGIN_MS), context.signal).catch(error => {
+    await unlessAborted(ssh.waitReady(LOGIN_MS, LOGIN_GRACE_MS), context.signal).catch(error => {
       task.end()
       context.signal.throwIfAborted()
       throw leftBooting(first!.name, error.message)

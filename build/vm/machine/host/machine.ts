@@ -19,7 +19,7 @@ import { withFolderLock } from './lock.ts'
 import { MEMORY_FILE, memoryArguments, untilRead, writeMemory } from './memory.ts'
 import { prepareMachine } from './prepare.ts'
 import type { Programs } from './programs.ts'
-import { Ssh } from './ssh.ts'
+import { LOGIN_GRACE_MS, Ssh } from './ssh.ts'
 
 /** A boot takes 25 to 45 s under TCG on an idle host, and more when others work. */
 export const BOOT_TIMEOUT_MS = 240_000
@@ -222,7 +222,7 @@ export class Machine {
       },
     )
     if (boot.failure !== undefined) throw new Error(`${this.name}: boot ${count} failed: ${boot.failure}`)
-    if (options.ssh ?? true) await this.ssh.waitReady(SSH_READY_TIMEOUT_MS * this.#timeFactor)
+    if (options.ssh ?? true) await this.ssh.waitReady(SSH_READY_TIMEOUT_MS * this.#timeFactor, LOGIN_GRACE_MS)
     return boot
   }
 

@@ -21,3 +21,9 @@ t.test('a wait that ends within a try gives the reason of the try before, in one
   })
   await t.rejects(sshOf(t, 'exec sleep 600').waitReady(100), /timed out after 0.1 s, no answer$/)
 })
+
+t.test('a slow login gets the grace, but a refused one gets no further try', async t => {
+  await t.resolves(sshOf(t, 'sleep 0.2').waitReady(1, patience(20_000)))
+  await t.rejects(sshOf(t, REFUSAL, 'true').waitReady(1, patience(20_000)), /Permission denied$/)
+  await t.rejects(sshOf(t, 'exec sleep 600').waitReady(50, 50), /timed out after 0.1 s, no answer$/)
+})

@@ -16,6 +16,8 @@ import { forgetReplacedHostKey } from './host-key.ts'
 import type { ProgramCommand, Programs } from './programs.ts'
 
 export const EXEC_TIMEOUT_MS = 120_000
+/** An emulated machine that starts its cluster and apps can take over a minute for one login. */
+export const LOGIN_GRACE_MS = 120_000
 /** QEMU accepts a connection before the guest has a network, so a try during the boot may hang. */
 const RETRY_CONNECT_S = 20
 /** The most output of a command that is kept in memory. */
@@ -163,15 +165,16 @@ export class Ssh {
    * Waits until the guest lets us in. To be called when the console says that the system is up: this only bridges
    * the moment until the daemon listens.
    *
+   * @param graceMs how much longer a try may take that is under way at the timeout
    * @throws TimeoutError with ssh's last complaint
    */
-  async waitReady(timeoutMs: number): Promise<void> {
+  async waitReady(timeoutMs: number, graceMs = 0): Promise<void> {
     const deadline = performance.now() + timeoutMs
     let last = 'no answer'
     const options = [...(this.#target.options ?? []), '-o', `ConnectTimeout=${RETRY_CONNECT_S}`]
     const brief = new Ssh(this.#folder, this.#programs, { ...this.#target, options })
     for (;;) {
-      const left = deadline - performance.now()
+      const left = deadline + graceMs - performance.now()
       // The deadline usually falls within a try, and then only the one before can tell the reason.
       const answer = await brief.exec('true', { timeoutMs: Math.max(left, 1) }).catch(error => {
         if (!(error instanceof TimeoutError)) throw error
@@ -181,7 +184,7 @@ export class Ssh {
         last = `last status ${answer.code}: ${answer.stderr.trim().split(/\r?\n/).at(-1) || 'no message'}`
       if (answer?.code !== SSH_FAILED || performance.now() + RETRY_PAUSE_MS > deadline)
         throw new TimeoutError(
-          `ssh to port ${this.#target.port}: timed out after ${timeoutMs / 1000} s, ${last}`,
+          `ssh to port ${this.#target.port}: timed out after ${(timeoutMs + (answer ? 0 : graceMs)) / 1000} s, ${last}`,
         )
       await new Promise(resolve => setTimeout(resolve, RETRY_PAUSE_MS))
     }
