@@ -79,7 +79,7 @@ t.test('a machine restarts under the outside lock, and comes back healthy', asyn
   // The restart may cut the connection before the command has ended.
   t.comment((await orlop.run('ssh', nameOf(3), '--', 'sudo locksmithctl reboot')).text)
   t.strictSame(await holders(), [id])
-  t.match(await orlop.said(nameOf(1), 'locksmithctl status'), /Available: 0/)
+  t.match(await lockSeenBy(1), /Available: 0/)
   await orlop.until('a free lock', async () => (await holders()).length === 0)
   await lab.until(3, 'test ! -e /run/before && echo restarted', 'restarted')
   t.equal(await lab.asked(3, HEALTH), 'running')
@@ -119,6 +119,11 @@ function type(t, words) {
   return station.run(t, words, shell)
 }
 
+/** It logs in anew, because a shared connection keeps the /etc/environment of its first login. */
+function lockSeenBy(machine) {
+  return orlop.shown('ssh', nameOf(machine), '--', 'locksmithctl status')
+}
+
 /** Types steps 2 to 5 of the page. `settings` picks the block for step 4. */
 async function move(t, settings) {
   const places = 'fleetctl list-units --no-legend --fields unit,machine,sub | sort'
@@ -130,9 +135,9 @@ async function move(t, settings) {
   await type(t, settings)
   await type(t, 'systemctl unmask')
   await lab.until(1, MACHINES, '3')
-  t.match(await orlop.said(nameOf(2), 'locksmithctl status'), /Available: 0/, 'the lock is still held')
+  t.match(await lockSeenBy(2), /Available: 0/, 'the lock is still held')
   await type(t, 'locksmithctl unlock')
-  t.match(await orlop.said(nameOf(2), 'locksmithctl status'), /Available: 1/)
+  t.match(await lockSeenBy(2), /Available: 1/)
   await lab.until(2, places, listed)
   t.strictSame(await lives(), before, 'the same invocations, processes and containers')
 }
