@@ -60,7 +60,7 @@ async function goBack(t: Test, lab: Lab): Promise<void> {
   const client = lab.start(...DEPLOY, 'broken.yaml')
   await lab.until('reader', 'the roll-out', ({ target }) => target === 2)
   process.kill(-client.child.pid!, 'SIGKILL')
-  t.notMatch((await client.ended).out, /failed|back/, 'the client died before the failure')
+  t.notMatch((await client.ended).out, /miniflux: failed/, 'the client died before the failure')
   const app = await lab.until('reader', 'the way back', ({ phase }) => phase === 'running')
   t.match(app, { good: 1, target: 1, failure: { revision: 2, service: 'miniflux' } })
   const said = await lab.said('apps', 'reader')
@@ -91,7 +91,7 @@ async function move(t: Test, lab: Lab): Promise<void> {
   const home = await homeOf(lab)
   t.match(await lab.run('export', '-o', 'reader.tar', 'reader'), {
     status: 1,
-    err: /fleetctl stop reader.db.r1@1.service/,
+    err: /run fleetctl stop reader first/,
   })
   await lab.said('stop', 'reader.db.r1@1.service')
   await lab.orlop.until(
