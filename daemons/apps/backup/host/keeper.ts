@@ -235,7 +235,7 @@ export class Keeper {
         })
         const isRefusing = spareBytes(await this.#shelf.usage()) <= 0
         const fate = isRefusing ? 'takes no new points' : 'forgets points early'
-        const why = `it leaves a fifth of its disk free, and so ${fate}. Free some room there, or run fleetctl backups --on MACHINE`
+        const why = `it leaves a fifth of its disk free, and so ${fate}. Free some room there, or choose another machine with --on`
         await this.note(app, { room: { ...problemOf(room, why), at: Date.now() } })
         if (doomed.length === 0) throw new UserError(`${machine.name} has no point of ${app} left to forget`)
       })
