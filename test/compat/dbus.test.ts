@@ -180,3 +180,28 @@ t.test('many calls at once, and one that nobody answers', async t => {
   other.close()
   await t.rejects(other.call({ ...target, body: [''] }), /is closed/)
 })
+
+t.test('a question about a stopped unit is not a change, which would lead to the next question', async t => {
+  await rm(socket, { force: true })
+  t.teardown(await startBus())
+  const { bus } = await serveSystemd()
+  const manager = new DbusManager({ isUser: false, env: {}, places: [{ path: socket, isPeer: false }] })
+  t.teardown(() => manager.close())
+  let changes = 0
+  manager.onChange(() => changes++)
+  await manager.reload()
+  const changesAfter = async (...members) => {
+    for (const member of members)
+      bus.send(MessageType.signal, {
+        path: '/org/freedesktop/systemd1',
+        interface: `${MANAGER}.Manager`,
+        member,
+      })
+    // The answer follows the signals, and this timer follows the one that joins changes.
+    await manager.statuses(['sidekick.service'])
+    await new Promise(resolve => setTimeout(resolve, 100))
+    return changes
+  }
+  t.equal(await changesAfter('UnitNew', 'UnitRemoved'), 0)
+  t.equal(await changesAfter('UnitNew', 'JobNew'), 1, 'its start is one')
+})

@@ -9,8 +9,11 @@ const MANAGER_PATH = '/org/freedesktop/systemd1'
 const MANAGER = `${SERVICE}.Manager`
 const PROPERTIES = 'org.freedesktop.DBus.Properties'
 const UNIT_FOLDER = `${MANAGER_PATH}/unit`
-/** Signals by which systemd says that something changed. */
-const SIGNALS = new Set(['UnitNew', 'UnitRemoved', 'JobRemoved', 'Reloading', 'UnitFilesChanged'])
+/**
+ * Signals by which systemd says that something changed. UnitNew and UnitRemoved are not among them: to answer
+ * `statuses` systemd loads a stopped unit and drops it again, so each question would cause the next.
+ */
+const SIGNALS = new Set(['JobNew', 'JobRemoved', 'Reloading', 'UnitFilesChanged'])
 const RULES = [
   `type='signal',sender='${SERVICE}',interface='${MANAGER}'`,
   `type='signal',sender='${SERVICE}',interface='${PROPERTIES}',path_namespace='${UNIT_FOLDER}'`,
