@@ -9,6 +9,7 @@ import t from 'tap'
 import { seeded } from '#lib/seeded.ts'
 
 const SCRIPT = join(import.meta.dirname, '../../image/overlay/usr/lib/orlop/apps/docker')
+const SIGNAL_MS_MAX = 20_000
 const DOCKER = `#!/bin/sh
 echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
 [ "$1" != kill ] || echo killed >&5
@@ -24,6 +25,14 @@ function frame(bytes, stream = 1) {
   return Buffer.concat([head, Buffer.from(bytes)])
 }
 
+async function taken(stream, size) {
+  for (;;) {
+    const bytes = stream.read(size)
+    if (bytes) return bytes.toString()
+    await once(stream, 'readable')
+  }
+}
+
 /** Starts the script. The test plays Docker on `output` and `end`. */
 function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING], env = {} } = {}) {
   const root = t.testdir({ usr: { bin: { docker: DOCKER } }, calls: '' })
@@ -31,6 +40,9 @@ function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING],
   const child = spawn(SCRIPT, ['start', '--attach', name], {
     env: { PATH: process.env.PATH, LANG: 'C.UTF-8', ORLOP_HEALTH_ROOT: root, LISTEN_FDS: '2', ...env },
     stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
+  })
+  t.teardown(() => {
+    for (const stream of child.stdio) stream?.destroy()
   })
   const [, , , output, end, kills] = child.stdio
   const asked = ['', '']
@@ -49,7 +61,13 @@ function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING],
     ])
     return { out: out.toString('latin1'), err, code, calls: readFileSync(join(root, 'calls'), 'utf8') }
   }
-  return { child, output, kills, asked, ended }
+  const signal = async name => {
+    child.kill(name)
+    await once(kills, 'data', { signal: AbortSignal.timeout(SIGNAL_MS_MAX) }).catch(() => {
+      throw new Error(`${name} has not reached the container`)
+    })
+  }
+  return { child, output, signal, asked, ended }
 }
 
 t.test('it starts the container, copies both streams, and exits with its status', async t => {
@@ -84,15 +102,39 @@ t.test('the output of a terminal is copied as it is', async t => {
   t.match(await ended(0), { out: /^no frames\r\n$/, code: 0 })
 })
 
-t.test('a signal goes to the container, also in the middle of a frame', async t => {
-  const { child, output, kills, ended } = attach(t)
-  const last = frame('stopping\n')
-  output.write(Buffer.concat([frame('up\n'), last.subarray(0, 11)]))
-  await once(child.stdout, 'readable')
-  child.kill('SIGTERM')
-  await once(kills, 'data')
-  output.write(last.subarray(11))
-  t.match(await ended(143), { out: /^up\nstopping\n$/, code: 143, calls: /kill --signal TERM web\.1\n$/ })
+t.test('a signal goes to the container', async t => {
+  await t.test('wherever in a frame the script is', async t => {
+    const { child, output, signal, ended } = attach(t)
+    const line = `${'x'.repeat(2000)}\n`
+    const rounds = 30
+    for (let round = 0; round < rounds; round++) {
+      // The signal finds the script busy with the second frame, whose last byte comes only afterwards.
+      output.write(Buffer.concat([frame('up\n'), frame(line).subarray(0, -1)]))
+      t.equal(await taken(child.stdout, 3), 'up\n')
+      await signal('SIGTERM')
+      output.write('\n')
+      t.equal(await taken(child.stdout, line.length), line)
+    }
+    const calls = `start web.1\n${'kill --signal TERM web.1\n'.repeat(rounds)}`
+    t.strictSame(await ended(143), { out: '', err: '', code: 143, calls })
+  })
+  await t.test('that has a terminal', async t => {
+    const { child, output, signal, ended } = attach(t, { heads: [upgraded('raw'), WAITING] })
+    output.write('up\r\n')
+    await once(child.stdout, 'readable')
+    await signal('SIGHUP')
+    output.write('reloaded\r\n')
+    t.match(await ended(0), { out: /^up\r\nreloaded\r\n$/, code: 0, calls: /kill --signal HUP web\.1\n$/ })
+  })
+  await t.test('while the journal takes no output, and none is lost', async t => {
+    const { child, output, signal, ended } = attach(t)
+    const more = 'more than the buffers hold\n'.repeat(100_000)
+    output.write(frame(more))
+    await once(child.stdout, 'readable')
+    for (const name of ['SIGHUP', 'SIGUSR1', 'SIGUSR2', 'SIGINT', 'SIGTERM']) await signal(name)
+    const { out, err } = await ended(0)
+    t.strictSame([out.length, err], [more.length, ''])
+  })
 })
 
 t.test('failures', async t => {
