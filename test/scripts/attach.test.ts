@@ -12,6 +12,7 @@ const SCRIPT = join(import.meta.dirname, '../../image/overlay/usr/lib/orlop/apps
 const SIGNAL_MS_MAX = 20_000
 const DOCKER = `#!/bin/sh
 echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
+[ "$4" != swept ] || ! mkdir "$ORLOP_HEALTH_ROOT/swept" || kill -s "$3" $$
 [ "$1" != kill ] || echo killed >&5
 [ "$2" != broken ] || { echo 'port is already allocated' >&2; exit 1; }
 `
@@ -125,6 +126,14 @@ t.test('a signal goes to the container', async t => {
     await signal('SIGHUP')
     output.write('reloaded\r\n')
     t.match(await ended(0), { out: /^up\r\nreloaded\r\n$/, code: 0, calls: /kill --signal HUP web\.1\n$/ })
+  })
+  await t.test('when systemd also signals the command that passes it on', async t => {
+    const { child, output, signal, ended } = attach(t, { name: 'swept' })
+    output.write(frame('up\n'))
+    await once(child.stdout, 'readable')
+    await signal('SIGTERM')
+    const calls = `start swept\n${'kill --signal TERM swept\n'.repeat(2)}`
+    t.strictSame(await ended(143), { out: 'up\n', err: '', code: 143, calls })
   })
   await t.test('while the journal takes no output, and none is lost', async t => {
     const { child, output, signal, ended } = attach(t)
