@@ -204,4 +204,27 @@ t.test('a question about a stopped unit is not a change, which would lead to the
   }
   t.equal(await changesAfter('UnitNew', 'UnitRemoved'), 0)
   t.equal(await changesAfter('UnitNew', 'JobNew'), 1, 'its start is one')
+
+  // Loading a unit signals each unit that it depends on, once for its type and once as a unit.
+  const changesAfterState = (unit, active, sub, since) => {
+    const state = [
+      ['ActiveState', { signature: 's', value: active }],
+      ['SubState', { signature: 's', value: sub }],
+      ['StateChangeTimestampMonotonic', { signature: 't', value: since }],
+    ]
+    for (const [name, changed] of Object.entries({ Service: [], Unit: state }))
+      bus.send(MessageType.signal, {
+        path: `/org/freedesktop/systemd1/unit/${unit}_2eservice`,
+        interface: 'org.freedesktop.DBus.Properties',
+        member: 'PropertiesChanged',
+        signature: 'sa{sv}as',
+        body: [`${MANAGER}.${name}`, changed, []],
+      })
+    return changesAfter()
+  }
+  t.equal(await changesAfterState('docker', 'active', 'running', 1n), 2)
+  t.equal(await changesAfterState('mesh', 'active', 'running', 1n), 3)
+  t.equal(await changesAfterState('docker', 'active', 'running', 1n), 3, 'a repeated state is none')
+  t.equal(await changesAfterState('docker', 'active', 'running', 2n), 4, 'a return to it is one')
+  t.equal(await changesAfterState('docker', 'inactive', 'dead', 3n), 5, 'and so is an end without a job')
 })

@@ -11,6 +11,7 @@ export const SYSTEMD_TESTS: readonly FleetTest[] = [
 
 /** `UPSET_TESTS` covers other disruptions of systemd and its machine. */
 export const UPSET_TESTS: readonly FleetTest[] = [
+  ['a stopped unit does not keep fleetd and systemd busy', 'rest-', rest],
   ['the bus and systemd restart under units that run', 'bus-', restartBus],
   ['a clock that jumps by an hour moves and stops nothing', 'clock-', jumpClock],
 ]
@@ -18,6 +19,8 @@ export const UPSET_TESTS: readonly FleetTest[] = [
 const SECONDS_OF_HOUR = 3600
 /** `CALM_SECONDS` exceeds the heartbeat TTL of these tests and spans several rounds of the engine. */
 const CALM_SECONDS = DEFAULT_TTL_SECONDS + 3
+/** fleetd polls about ten times in those seconds. */
+const QUESTIONS_MAX = 20
 
 async function install(t: Test, fleet: Fleet): Promise<void> {
   const paths = await fleet.writeAll({
@@ -76,6 +79,15 @@ async function unitFlow(t: Test, fleet: Fleet): Promise<void> {
 /** `invocation` returns a unit's active state and invocation ID. */
 async function invocation({ guest }: Member, name: string): Promise<string> {
   return await guest.said(`systemctl show -p InvocationID -p ActiveState ${name}`)
+}
+
+/** systemd sends signals whenever it is asked about a stopped unit, and fleetd asks after signals. */
+async function rest(t: Test, fleet: Fleet): Promise<void> {
+  const { guest, id } = fleet.members[1]!
+  await fleet.said('load', await fleet.write('rest-1.service', sleeper([`MachineID=${id}`])))
+  const monitor = `timeout ${CALM_SECONDS} busctl monitor --json=short --match member=ListUnitsByNames`
+  const questions = Number(await guest.said(`{ ${monitor} 2>&1 || true; } | grep -c rest-1`))
+  t.ok(questions > 0 && questions <= QUESTIONS_MAX, `${questions} questions in ${CALM_SECONDS} s`)
 }
 
 async function restartBus(t: Test, fleet: Fleet): Promise<void> {

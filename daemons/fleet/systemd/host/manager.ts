@@ -3,6 +3,7 @@ import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
 import { DBusError, type DBusValue, type Message } from '#lib/dbus/types.ts'
 import { JobResults } from '../jobs.ts'
 import type { UnitManager, UnitStatus } from '../manager.ts'
+import { SignalledStates } from '../states.ts'
 
 const SERVICE = 'org.freedesktop.systemd1'
 const MANAGER_PATH = '/org/freedesktop/systemd1'
@@ -16,7 +17,7 @@ const UNIT_FOLDER = `${MANAGER_PATH}/unit`
 const SIGNALS = new Set(['JobNew', 'JobRemoved', 'Reloading', 'UnitFilesChanged'])
 const RULES = [
   `type='signal',sender='${SERVICE}',interface='${MANAGER}'`,
-  `type='signal',sender='${SERVICE}',interface='${PROPERTIES}',path_namespace='${UNIT_FOLDER}'`,
+  `type='signal',sender='${SERVICE}',interface='${PROPERTIES}',path_namespace='${UNIT_FOLDER}',arg0='${SERVICE}.Unit'`,
 ]
 /** The timeout of a call. systemd answers nothing during a reload, so this matches `systemctl daemon-reload`. */
 const ANSWER_MS = 180_000
@@ -135,9 +136,10 @@ export class DbusManager implements UnitManager {
       this.#changed()
       this.#reconnectSoon()
     })
+    const states = new SignalledStates()
     connection.onSignal(message => {
       if (message.member === 'JobRemoved') this.#noteResult(message)
-      if (isAboutUnits(message)) this.#changed()
+      if (isChange(message, states)) this.#changed()
     })
     try {
       for (const rule of RULES) await connection.addMatch(rule)
@@ -189,9 +191,10 @@ export class DbusManager implements UnitManager {
 /** name, description, load, active, sub, following, path, job, its type, its path */
 type ListedUnit = readonly [string, string, string, string, string, string, string, number, string, string]
 
-function isAboutUnits({ path, interface: name, member }: Message): boolean {
+function isChange(message: Message, states: SignalledStates): boolean {
+  const { path, interface: name, member } = message
   if (name === MANAGER) return SIGNALS.has(member ?? '')
-  return name === PROPERTIES && path?.startsWith(`${UNIT_FOLDER}/`) === true
+  return name === PROPERTIES && path?.startsWith(`${UNIT_FOLDER}/`) === true && states.note(message)
 }
 
 /** `unlessAbsent` treats a missing unit as success, since there is nothing to undo. */
