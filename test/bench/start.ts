@@ -12,7 +12,7 @@ import { BenchCluster } from './start/cluster.ts'
 import { firstStartSection } from './start/report.ts'
 
 const HELP = `Measures the first npm start in a clone of the last commit, with empty caches, and then the memory of its machines:
-idle, and with containers. Takes about 15 minutes on two cores.
+idle, and with containers. Takes about 25 minutes on two cores.
 
 usage: npm run bench:start
 
