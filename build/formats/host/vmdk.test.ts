@@ -14,6 +14,16 @@ t.test('what is random or of the host is replaced, the length stays', async t =>
   t.match(settled, /\nRW 8192 SPARSE "orlop\.vmdk"\n/)
 })
 
+t.test('the lengths of the two IDs that qemu-img draws leave no trace', async t => {
+  const withId = (digits: number) => `${TEXT.replace('69bf011a', 'a'.repeat(digits))}\0`
+  const settle = (text: string) => settleDescriptor(text.padEnd(1024, '\0'), { id: '01234567', name: 'x' })
+  const lengths = [1, 2, 3, 4, 5, 6, 7, 8]
+  const written = lengths.flatMap(first =>
+    lengths.map(second => withId(second) + withId(first).slice(withId(second).length)),
+  )
+  t.strictSame(new Set(written.map(settle)), new Set([settle(TEXT)]))
+})
+
 t.test('a descriptor that does not look as expected is an error', async t => {
   t.throws(() => settleDescriptor('\0\0', { id: '01234567', name: 'x' }), /unexpected VMDK/)
   t.throws(() => settleDescriptor(TEXT, { id: '01234567', name: 'x'.repeat(99) }), /unexpected VMDK/)

@@ -9,11 +9,13 @@ const SECTOR = 512
 /**
  * Replaces what qemu-img draws at random or takes from its own circumstances: the content ID and the name of the
  * file itself. Pure.
- * @param text the descriptor, padded with NULs to its full length
+ * @param text all sectors of the descriptor, which ends at the first NUL
  * @param id eight hex digits
  */
 export function settleDescriptor(text: string, settled: { id: string; name: string }): string {
-  const body = text.replace(/\0+$/, '')
+  // qemu-img draws the ID twice, without leading zeros, and writes the second text over the first. If the second is
+  // shorter, the end of the first remains behind its NUL.
+  const body = text.split('\0', 1)[0]!
   const lines = body.split('\n').map(line => {
     if (line.startsWith('CID=')) return `CID=${settled.id}`
     return line.replace(/^(RW \d+ SPARSE) ".*"$/, `$1 "${settled.name}"`)
