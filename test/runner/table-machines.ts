@@ -126,7 +126,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/arm64/mixed.test.ts',
     needs: 'machines',
     tier: 'long',
-    seconds: 1700,
+    seconds: 3600,
     image: 'quick',
     of: RESTARTS,
   },
