@@ -2,7 +2,7 @@
 
 import { generateKeyPairSync, hash } from 'node:crypto'
 import { once } from 'node:events'
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -289,8 +289,19 @@ test('the proxy outlives appd, appd replaces a dead proxy, and one app cannot ta
   await answers('http://shop.test/', 'web')
 })
 
+test('the proxy follows the apps after its extension was missing for a moment', async t => {
+  const { starts } = proxies
+  // systemd-sysext unmerges all extensions while it adds another.
+  await rm(`${first.root}/hook`)
+  await says('odd', /the proxy on core-02 refuses/)
+  await proxies.install([first])
+  t.match(await laptop.fleetctl('undeploy -y chat'), /^0 /)
+  await until(async () => (await proxies.visit('http://chat.test/', first)).status === 404, SOON_MS)
+  t.equal(proxies.starts, starts)
+})
+
 test('after the last app no proxy runs, and no key is left', async t => {
-  for (const app of ['shop', 'chat', 'odd']) await laptop.fleetctl(`undeploy -y ${app}`)
+  for (const app of ['shop', 'odd']) await laptop.fleetctl(`undeploy -y ${app}`)
   const left = async () =>
     (await Promise.all(cluster.machines.map(({ root }) => readdir(`${root}/run/ingress`)))).flat()
   await until(async () => (await left()).length === 0, SOON_MS)

@@ -39,6 +39,9 @@ export class LocalProxy {
     const isInstalled = await this.haproxy.isInstalled()
     const report: ProxyReport = { ...NO_PROXY, isInstalled, unbound: [], knowsChoices: true }
     try {
+      // The extension's files vanish for a moment while another is installed. A proxy that ran on without its
+      // configuration would look like another program that holds the ports.
+      if (!isInstalled && (await this.haproxy.running()) !== undefined) return report
       const wanted = report.isInstalled ? listenersOf(wants, this.#place) : []
       const running = wanted.length === 0 ? undefined : await this.haproxy.running()
       const listeners = await this.#free(wanted, running ?? '', report)
