@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, readlink, rename, rm, symlink, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { namesIn, readIfThere } from '#lib/host/files.ts'
 import { VERITY_BLOCK } from '../../slots/verity.ts'
 import type { Extension } from '../document.ts'
@@ -18,8 +18,13 @@ export function folderOf({ verity }: Extension): string {
   return join(MOUNTS, verity.rootHash.slice(0, HASH_DIGITS))
 }
 
-function deviceOf(folder: string): string {
-  return `extension-${folder.slice(-HASH_DIGITS)}`
+/** A removed extension keeps its devices while a process uses the old overlay, so its hash alone may be taken. */
+function deviceOf(folder: string, loop: string): string {
+  return `extension-${folder.slice(-HASH_DIGITS)}-${basename(loop)}`
+}
+
+async function loopOf(folder: string): Promise<string> {
+  return (await readIfThere(`${folder}.loop`))?.toString() ?? ''
 }
 
 /** Tells whether an extension is mounted. */
@@ -41,8 +46,9 @@ export async function attach(extension: Extension, file: string): Promise<void> 
     const size = dataBlocks * (VERITY_BLOCK / 512)
     const blocks = `${VERITY_BLOCK} ${VERITY_BLOCK} ${dataBlocks} ${dataBlocks}`
     const table = `0 ${size} verity 1 ${loop} ${loop} ${blocks} sha256 ${rootHash} ${salt}`
-    await run('dmsetup', 'create', deviceOf(folder), '--readonly', '--table', table)
-    await run('mount', '-t', 'erofs', '-o', 'ro,nodev', `/dev/mapper/${deviceOf(folder)}`, folder)
+    const device = deviceOf(folder, loop)
+    await run('dmsetup', 'create', device, '--readonly', '--table', table)
+    await run('mount', '-t', 'erofs', '-o', 'ro,nodev', `/dev/mapper/${device}`, folder)
   } catch (error) {
     await detach(folder)
     throw error
@@ -52,9 +58,11 @@ export async function attach(extension: Extension, file: string): Promise<void> 
 /** Unmounts lazily. Processes that still use the mount keep it until they exit. */
 async function detach(folder: string): Promise<void> {
   await tryRun('umount', '--lazy', folder)
-  await tryRun('dmsetup', 'remove', '--deferred', deviceOf(folder))
-  const loop = (await readIfThere(`${folder}.loop`))?.toString()
-  if (loop) await tryRun('losetup', '--detach', loop)
+  const loop = await loopOf(folder)
+  if (loop !== '') {
+    await tryRun('dmsetup', 'remove', '--deferred', deviceOf(folder, loop))
+    await tryRun('losetup', '--detach', loop)
+  }
   await rm(`${folder}.loop`, { force: true })
   await rm(folder, { recursive: false, force: true }).catch(() => tryRun('rmdir', folder))
 }
@@ -84,6 +92,10 @@ export async function tidyUp(set: readonly Extension[]): Promise<void> {
 
 /** `isCorrupted` tells whether the kernel has met a damaged block of an extension since it was attached. */
 export async function isCorrupted(extension: Extension): Promise<boolean> {
-  const status = await run('dmsetup', 'status', deviceOf(folderOf(extension))).catch(() => '')
+  const folder = folderOf(extension)
+  // Only root can ask.
+  const status = await loopOf(folder)
+    .then(loop => run('dmsetup', 'status', deviceOf(folder, loop)))
+    .catch(() => '')
   return /\bverity C\b/.test(status)
 }
