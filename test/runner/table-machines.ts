@@ -193,7 +193,7 @@ export const ON_MACHINES: readonly Listed[] = [
     path: 'test/vm/extension.test.ts',
     needs: 'machine',
     tier: 'long',
-    seconds: 200,
+    seconds: 250,
     image: 'quick',
     of: EXTENSIONS,
   },

@@ -12,11 +12,11 @@ t.setTimeout(FILE_TIMEOUT_MS)
 const laboratory = await openLaboratory()
 const out = await machineFolder(t)
 const build = await extensionBuilder(laboratory, out)
-const files = [await build('tree'), await build('nfs'), await build('tree', '9.9.9')]
+const files = [await build('tree'), await build('nfs'), await build('tree', '9.9.9'), await build('metrics')]
 
 const machine = await keptMachine(t)
 for (const { path } of files) await machine.ssh.copyIn(path, `/home/core/${basename(path)}`)
-const [tree, nfs, other] = files.map(({ path }) => basename(path))
+const [tree, nfs, other, metrics] = files.map(({ path }) => basename(path))
 
 interface Shown {
   extension: { name: string }
@@ -83,4 +83,27 @@ t.test('one whose file was changed is left out, and the machine says so', async 
   t.match(await said(machine, 'sudo slotctl status'), /good/)
   t.match(await tried(`sudo extensionctl install ${tree}`), /status 0/)
   t.strictSame(await states(), ['tree used'])
+})
+
+t.test('one stays installed if its service does not start', async t => {
+  const unit = 'prometheus-node-exporter.service'
+  const dropIn = `/run/systemd/system/${unit}.d`
+  await said(
+    machine,
+    `sudo mkdir ${dropIn}; printf '[Service]\\nExecStartPre=false\\nRestart=no\\n' | sudo tee ${dropIn}/fail.conf`,
+  )
+  t.match(
+    await tried(`sudo extensionctl install ${metrics}`),
+    `extension metrics is installed, but a service does not start; see journalctl -u ${unit}\nstatus 1`,
+  )
+  await said(machine, `sudo rm -r ${dropIn}; sudo extensionctl install ${nfs}`)
+  t.strictSame(await states(), ['metrics used', 'nfs used', 'tree used'])
+  t.equal(await said(machine, 'ls /var/lib/orlop/extensions/*.ext | wc -l'), '3')
+  t.equal(await tried(`sudo systemctl start ${unit}`), 'status 0')
+})
+
+t.test('one is removed and installed again while a program runs from the old overlay', async t => {
+  await said(machine, 'sudo systemd-run -p Type=exec sleep infinity; sudo extensionctl remove tree')
+  t.match(await tried(`sudo extensionctl install ${tree}`), /status 0/)
+  t.match(await tried('tree --version'), /^tree v/)
 })

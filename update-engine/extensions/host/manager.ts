@@ -48,7 +48,8 @@ export class Manager {
   }
 
   /**
-   * Installs extensions, replacing any of the same name. Either all are installed or none.
+   * Installs extensions, replacing any of the same name. Either all are installed or none. They stay installed
+   * if a service does not start.
    *
    * @param words files, or names of extensions that come with the version that runs; those in use are skipped
    */
@@ -82,12 +83,18 @@ export class Manager {
       await this.#checkClashes(added, [...usedBy(sets, version).filter(one => !isNew(one)), ...added])
       await this.#change(sets, withChoice(sets, version, [...others, ...added]), version)
     } catch (error) {
-      await tidyUp(usedBy(sets, version))
-      await this.#store.sweep(sets).catch(() => {})
+      await this.#dropUnlisted(version).catch(() => {})
       throw error
     }
     await this.#oem.refresh(this.#store, added)
     return added
+  }
+
+  /** Goes by the list on disk, since a step may fail after the new extensions have been listed. */
+  async #dropUnlisted(version: string): Promise<void> {
+    const sets = await this.#store.read()
+    await tidyUp(usedBy(sets, version))
+    await this.#store.sweep(sets)
   }
 
   /** Has the agent bring new extensions for an update that waits for the restart, and says so. Call it without the lock. */
@@ -215,7 +222,15 @@ export class Manager {
     await activate({ added, gone, wanted }, this.#warn)
     await tidyUp(next)
     await this.#store.sweep(after)
-    await startUnits(added.flatMap(extension => extension.units))
+    const units = added.flatMap(extension => extension.units)
+    await startUnits(units).catch(cause => {
+      const names = added.map(({ name }) => name).join(', ')
+      throw new UserError(
+        `${added.length > 1 ? `extensions ${names} are` : `extension ${names} is`} installed, but a service does not start`,
+        `see journalctl -u ${units.join(' -u ')}`,
+        { cause },
+      )
+    })
   }
 
   async #checkNeeds({ name, needs = [] }: Extension): Promise<void> {
