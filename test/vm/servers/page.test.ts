@@ -36,8 +36,15 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
   })
   Object.assign(ann.env, S3_KEYS)
   const on = (server, command) => ann.ssh(`core@${server.address}`, command)
-  const served = server =>
-    eventually(`HTTPS on ${server.name}`, async () => (await site.visit(URL, server)).body === 'sold\n')
+  const served = async server => {
+    const isServed = async () => (await site.visit(URL, server)).body === 'sold\n'
+    await eventually(`HTTPS on ${server.name}`, isServed).catch(async error => {
+      // The journal ends with the machine.
+      const journal = "sudo journalctl -b -u appd -u ingress -u 'orlop-extension@*'"
+      t.comment(await on(server, journal).catch(String))
+      throw error
+    })
+  }
   const healthy = () => eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
 
   t.comment('create the cluster')
