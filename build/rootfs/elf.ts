@@ -1,3 +1,4 @@
+import { ARCHITECTURES } from '#lib/architecture.ts'
 import type { ReadAt } from './content.ts'
 
 /** The fields of an ELF file that the dynamic loader needs. */
@@ -11,6 +12,9 @@ export interface Elf {
   /** DT_RUNPATH or DT_RPATH, split at colons. */
   runpath: string[]
 }
+
+/** Releases exported this. New code asks its architecture. */
+export const MACHINE_X86_64 = ARCHITECTURES.amd64.elfMachine
 
 const HEADER_BYTES = 64
 const PROGRAM_HEADERS_MAX = 128

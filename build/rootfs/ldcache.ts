@@ -1,3 +1,4 @@
+import { ARCHITECTURES } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 
 /** One library in the loader's cache: its name, and where it is in the running system. */
@@ -9,6 +10,9 @@ export interface CachedLibrary {
   /** The library's type; see `libraryFlags` of an architecture. */
   flags: number
 }
+
+/** Releases exported this. New code asks its architecture. */
+export const FLAGS_X86_64 = ARCHITECTURES.amd64.libraryFlags
 
 // Layout, from glibc's sysdeps/generic/dl-cache.h (struct cache_file_new), all little-endian:
 //   0  "glibc-ld.so.cache" "1.1"      20 u32 number of libraries        24 u32 bytes of strings

@@ -18,6 +18,7 @@ const WIDENED = {
     `update-engine/server/page/live.ts Live: Type '"channels"' is not assignable to type 'keyof StreamEvents'.`,
   ],
   '7c77519a': [],
+  '9600a615': [],
 }
 
 t.test('each kind of break is found, and additions pass', async t => {

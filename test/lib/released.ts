@@ -7,6 +7,8 @@ import type { Lock } from '../../build/deb/lock.ts'
 const ROOT = resolve(import.meta.dirname, '../..')
 /** The first release: what was written against it, or stored with it, keeps working. */
 const COMMIT = '2cebe10'
+/** The releases whose exports are promised, oldest first. A new release is added here. */
+export const RELEASES_WITH_EXPORTS = ['6acda97', '7c77519a', '9600a615']
 const LOCK = 'image/packages.lock.json'
 
 const run = promisify(execFile)

@@ -85,7 +85,12 @@ function clientCheck(crl: Buffer | undefined, allowed: AllowedNames): ClientChec
 
 function allowedNamesOf({ allowedCommonName = '', allowedHostname = '' }: TlsSettings): AllowedNames {
   return {
-    ...(allowedCommonName === '' ? {} : { allowedCommonName: allowedCommonName.split(',') }),
-    ...(allowedHostname === '' ? {} : { allowedHostname: allowedHostname.split(',') }),
+    ...(allowedCommonName === '' ? {} : { allowedCommonName: oneOrMany(allowedCommonName) }),
+    ...(allowedHostname === '' ? {} : { allowedHostname: oneOrMany(allowedHostname) }),
   }
+}
+
+/** One name stays a string, which is all that callers of `peerTlsOf` from before the lists can read. */
+function oneOrMany(names: string): string | string[] {
+  return names.includes(',') ? names.split(',') : names
 }
