@@ -21,6 +21,11 @@ export interface Command {
   /** Some lines, with examples. */
   description: string
   flags?: readonly FlagSpec[]
+  /**
+   * Each command of the table says this. One that `changes` the cluster, with any of its flags, shows a plan and takes
+   * `--dry-run` and `--yes`. One that `runs` the user's own program cannot know what that changes, and refuses both.
+   */
+  effect?: 'reads' | 'changes' | 'runs'
   /** `passesOn` says whether the arguments after `--`, or after the first operand, belong to a remote command. */
   passesOn?: boolean
   hidden?: boolean

@@ -96,4 +96,6 @@ export interface Io {
   /** Serves the page of the cluster, and loads its code for that. */
   runDashboard?(context: Context): Promise<number>
   isTerminal: boolean
+  /** Returns the line that the user types. It is absent if nobody is at a terminal. */
+  ask?: ((question: string) => Promise<string>) | undefined
 }

@@ -4,6 +4,7 @@ import { connect } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { errorCode } from '#lib/errors.ts'
+import { terminalAsk } from '#lib/host/ask.ts'
 import { readBounded } from '#lib/host/text.ts'
 import type { Io } from '../io.ts'
 import { connectApi } from './connect.ts'
@@ -39,6 +40,7 @@ export function processIo(): Io {
     machineId: async () => ((await readIfThere(MACHINE_ID)) ?? '').trim(),
     joinSocket,
     isTerminal: process.stdin.isTTY === true,
+    ask: terminalAsk(),
   }
 }
 
