@@ -126,6 +126,11 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
     }
     if (app.phase === 'running') {
       const isReached = app.good === target && !isRemoval && !told.has('failure')
+      // A rollback does not wait for a dead home.
+      if (app.home?.isUp === false && (!isReached || told.has('returning'))) {
+        say(`${name} is at revision ${app.good}; its data is still on ${app.home.name}, which is unreachable`)
+        return isReached ? 0 : 1
+      }
       if (isReached) say(...entranceLines(app, Date.now()))
       say(
         isReached

@@ -195,6 +195,7 @@ function moveServices(scene: Scene, wanted: ReadonlyMap<string, Service>): Stage
   /** The next steps of each service that is not finished. */
   const moves = new Map<string, Step[]>()
   const cleaning: Step[] = []
+  const isHomeAway = head.home !== undefined && !view.machines.has(head.home.id)
   for (const service of [...wanted.values()].filter(({ name }) => head.touched.includes(name))) {
     const own = units.get(service.name) ?? []
     const isJob = service.kind === 'job'
@@ -203,6 +204,10 @@ function moveServices(scene: Scene, wanted: ReadonlyMap<string, Service>): Stage
       cleaning.push(...destroying(own))
       continue
     }
+    // A rollback does not wait for a dead home, nor for services that may need it, or it would block the next restore.
+    // The phase `running` creates their units, which start if the home returns. Only serving instances are still replaced.
+    const hasOld = own.some(({ since }) => since !== service.since)
+    if (head.phase === 'returning' && isHomeAway && (service.isAtHome || !hasOld)) continue
     const move = nextMove(app, service, own, view)
     if (move.kind !== 'finished') moves.set(service.name, move.kind === 'act' ? move.steps : [])
     // The head records the job before its unit goes, or the next decision would launch it again.
