@@ -6,9 +6,6 @@ import { type Client, RequestError } from './client.ts'
 import type { Command } from './command.ts'
 import { alsoForApps } from './commands/app-or-units.ts'
 import { APP_COMMANDS } from './commands/apps.ts'
-import { ALERT_COMMANDS } from './commands/apps-alerts.ts'
-import { BACKUP_COMMANDS } from './commands/apps-backups.ts'
-import { LOGIN_COMMANDS } from './commands/apps-logins.ts'
 import { DASHBOARD_COMMAND } from './commands/dashboard.ts'
 import { LISTING_COMMANDS } from './commands/listing.ts'
 import { LOOK_COMMANDS } from './commands/look.ts'
@@ -26,6 +23,14 @@ import { Failure, type Io } from './io.ts'
 
 const USAGE_STATUS = 2
 const HELP_FLAG: FlagSpec = { names: ['help', 'h'], type: 'bool', usage: 'show this help' }
+
+/** The commands in the order in which they came. One that is not named here is newer than all of them. */
+const GENERATIONS = [
+  'cat destroy events fd-forward journal list-machines list-unit-files list-units load restart ssh start status stop submit unload update version why',
+  'apps dashboard deploy exec export logs rollback undeploy',
+  'drain login logout run undrain',
+  'alerts backup backups move recover restore',
+]
 
 const VERSION_COMMAND: Command = {
   name: 'version',
@@ -179,11 +184,10 @@ function findCommand(name: string): Command {
   throw new Failure(`unknown command ${JSON.stringify(name)} for "fleetctl"; ${hint}`, USAGE_STATUS)
 }
 
-/** Scripts abbreviate commands, such as `de` for destroy and `log` for logs, so a newer command yields to an older. */
-function rankOf(command: Command): number {
-  if ([...ALERT_COMMANDS, ...BACKUP_COMMANDS].some(({ name }) => name === command.name)) return 3
-  if (command.name === 'run' || LOGIN_COMMANDS.some(({ name }) => name === command.name)) return 2
-  return APP_COMMANDS.includes(command) || command === DASHBOARD_COMMAND ? 1 : 0
+/** Scripts abbreviate commands, such as `de` for destroy and `und` for undeploy, so a newer command yields to an older. */
+function rankOf({ name }: Command): number {
+  const rank = GENERATIONS.findIndex(names => names.split(' ').includes(name))
+  return rank === -1 ? GENERATIONS.length : rank
 }
 
 function parse(command: Command, words: readonly string[]): ReturnType<typeof parseFlags> {
