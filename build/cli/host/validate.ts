@@ -2,10 +2,12 @@ import { describeFailure } from '#lib/errors.ts'
 import { readBounded } from '#lib/host/text.ts'
 import { printable } from '#lib/printable.ts'
 import { sortFindings } from '../../../daemons/cloudinit/cloudconfig/render.ts'
-import type { Format } from '../../../daemons/cloudinit/plan/report.ts'
+import { Unpacker } from '../../../daemons/cloudinit/cloudconfig/unpack.ts'
+import type { Finding, Format } from '../../../daemons/cloudinit/plan/report.ts'
 import { USER_DATA_BYTES_MAX } from '../../../daemons/cloudinit/source/host/files.ts'
 import { type Findings, readFindings } from '../../host/findings.ts'
 import { readStdin } from '../../host/stdin.ts'
+import { upgradeNotesOf } from '../../upgrade-notes.ts'
 import { needsToken } from '../../vm/cluster/userdata.ts'
 import { unlessAborted } from '../../vm/machine/host/deadline.ts'
 import type { Command } from '../command.ts'
@@ -25,6 +27,7 @@ const FORMAT_NAMES: Readonly<Record<Format, string>> = {
 /** Notes do not change the exit status. */
 interface Verdict extends Findings {
   file: string
+  upgradeNotes: Finding[]
 }
 
 export const validateCommand: Command = {
@@ -67,7 +70,8 @@ async function judge(file: string, filesFolder: string | undefined): Promise<Ver
       file === '-'
         ? await readStdin(USER_DATA_BYTES_MAX)
         : await readBounded(file, { bytesMax: USER_DATA_BYTES_MAX })
-    return { file, ...(await readFindings(userData, file, filesFolder)) }
+    const found = await readFindings(userData, file, filesFolder)
+    return { file, ...found, upgradeNotes: upgradeNotesOf(textOf(userData)) }
   } catch (error) {
     const message = describeFailure(error)?.replace(`${file}: `, '')
     if (message === undefined) throw error
@@ -76,15 +80,23 @@ async function judge(file: string, filesFolder: string | undefined): Promise<Ver
       format: 'unknown',
       findings: [{ severity: 'error', message, path: '', line: 0, column: 0 }],
       notes: [],
+      upgradeNotes: [],
     }
   }
 }
 
+function textOf(userData: Uint8Array): string {
+  const plain = new Unpacker(USER_DATA_BYTES_MAX).unpack(userData)
+  return (typeof plain === 'string' ? Buffer.from(userData) : plain).toString()
+}
+
 /** Lines in the form `FILE:LINE:COLUMN:`, which editors follow. */
-function describe({ file, format, findings, notes }: Verdict): string[] {
-  const lines = sortFindings([...findings, ...notes]).map(({ line, column, severity, message }) => {
-    const place = [file, line, line && column].filter(part => part !== 0).join(':')
-    return `${place}: ${severity}: ${message}`
-  })
+function describe({ file, format, findings, notes, upgradeNotes }: Verdict): string[] {
+  const lines = sortFindings([...findings, ...notes, ...upgradeNotes]).map(
+    ({ line, column, severity, message }) => {
+      const place = [file, line, line && column].filter(part => part !== 0).join(':')
+      return `${place}: ${severity}: ${message}`
+    },
+  )
   return findings.length === 0 ? [...lines, `${file}: ${FORMAT_NAMES[format]}`] : lines
 }
