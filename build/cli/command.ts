@@ -24,6 +24,24 @@ export interface Flag {
   check?(value: string, flag: string): unknown
   /** The actions that use the flag. Other actions warn that they ignore it. */
   actions?: readonly string[]
+  /** It asks a command to change less, so an action that changes something and would ignore it is refused. */
+  isCautious?: boolean
+}
+
+/**
+ * What a command or an action does:
+ * - `reads` changes nothing;
+ * - `writes` makes files or runs a server on this computer, and no machine changes by that;
+ * - `plans` changes machines or the releases that they get, so it shows a plan and takes `--dry-run`;
+ * - `relays` hands the user's words to another program, which has its own flags.
+ */
+export type Effect = 'reads' | 'writes' | 'plans' | 'relays'
+
+export interface Plan {
+  /** None if nothing would change. */
+  lines: string[]
+  /** No other command takes the change back, so a person at a terminal is asked first. */
+  asks: boolean
 }
 
 /** One command of `orlop`: what the help says and what is run. */
@@ -48,6 +66,10 @@ export interface Command {
   verbatimActions?: readonly string[]
   /** Command lines that can be pasted, each with what it does. */
   examples: [line: string, meaning: string][]
+  /** For the whole command, or for each action. */
+  effect?: Effect | Readonly<Record<string, Effect>>
+  /** Says what `run` would change, and changes nothing. `withPlan` shows it. */
+  plan?(parsed: Arguments, context: CliContext): Promise<Plan>
   run(parsed: Arguments, context: CliContext): Promise<number>
 }
 
@@ -83,6 +105,8 @@ export interface CliContext {
 
 /** The command line itself is wrong, as opposed to the work it asks for: exit status 2. */
 export class UsageError extends UserError {}
+
+const PASS_FLAGS = 'to pass flags on, write -- before the first one'
 
 export const COMMON_FLAGS: Record<string, Flag> = {
   help: { type: 'boolean', short: 'h', help: 'show this help' },
@@ -142,11 +166,20 @@ export function parseCommandLine(command: Command, words: string[]): Arguments {
     return flag?.multiple || flag?.type === 'boolean' ? undefined : values.join(',')
   }
   const action = operands[0] ?? command.defaultAction ?? ''
+  const unused = [...given.keys()].filter(name => flags[name]!.actions?.includes(action) === false)
+  const effect = effectOf(command, action)
+  for (const name of unused) refuseCaution(`${command.name} ${action}`, effect, name, flags[name]!)
+  if (effect === 'plans' && after?.includes('--dry-run'))
+    throw new UsageError(
+      `${command.name}: --dry-run stands after --, where it would not count`,
+      'put it before --',
+    )
   return {
     operands,
     rest: command.takesRest ? after : undefined,
-    warnings: [...given.keys()]
-      .filter(name => flags[name]!.actions?.includes(action) === false)
+    // What only reads is a dry run already.
+    warnings: unused
+      .filter(name => name !== 'dry-run')
       .map(
         name =>
           `${command.name} ${action}: --${name} is ignored; it is for ${flags[name]!.actions!.join(', ')}`,
@@ -165,6 +198,22 @@ export function parseCommandLine(command: Command, words: string[]): Arguments {
       )
     },
   }
+}
+
+function effectOf({ effect }: Command, action: string): Effect | undefined {
+  return typeof effect === 'object' ? effect[action] : effect
+}
+
+/** `refuseCaution` judges a flag of another action. Other such flags only get a warning, so that scripts go on working. */
+function refuseCaution(title: string, effect: Effect | undefined, name: string, flag: Flag): void {
+  if (!flag.isCautious || effect === 'reads') return
+  // Files on this computer are at no risk from a flag about machines, but a dry run must write none.
+  if (effect === 'writes' && name !== 'dry-run') return
+  const hint = effect === 'relays' ? ', and flags for the other program come after the action' : ''
+  throw new UsageError(
+    `${title}: --${name} does not apply, so nothing was done`,
+    `it is for ${flag.actions!.join(', ')}${hint}`,
+  )
 }
 
 /** Returns the distinct values of each flag that is given, and the operands. */
@@ -232,10 +281,33 @@ function checkOperands({ name, usage, operands: { min, max }, actions }: Command
  * and passes them on as variables.
  */
 export function flagsKeptByNpm(command: Command, environment: Record<string, string | undefined>): string[] {
+  return keptByNpm(Object.keys(command.flags), environment).map(
+    name => `npm took --${name} for itself; ${PASS_FLAGS}`,
+  )
+}
+
+/** `refuseCautionKeptByNpm` stops `npm run orlop destroy --dry-run`, which would destroy. @throws UsageError */
+export function refuseCautionKeptByNpm(
+  command: Command,
+  { operands }: Pick<Arguments, 'operands'>,
+  environment: Record<string, string | undefined>,
+): void {
+  if (effectOf(command, operands[0] ?? command.defaultAction ?? '') === 'reads') return
+  // A program behind this one, such as fleetctl, may know --dry-run too.
+  const cautious = ['dry-run', ...Object.keys(command.flags).filter(name => command.flags[name]!.isCautious)]
+  // npm passes a flag that is switched off as an empty value.
+  const [name] = keptByNpm(cautious, environment).filter(name => environment[variableOf(name)] !== '')
+  if (name !== undefined)
+    throw new UsageError(`npm took --${name} for itself, so nothing was done`, PASS_FLAGS)
+}
+
+function keptByNpm(flags: readonly string[], environment: Record<string, string | undefined>): string[] {
   if (!['start', 'build', 'orlop'].includes(environment.npm_lifecycle_event ?? '')) return []
-  return Object.keys(command.flags)
-    .filter(name => environment[`npm_config_${name.replaceAll('-', '_')}`] !== undefined)
-    .map(name => `npm took --${name} for itself; to pass flags on, write -- before the first one`)
+  return flags.filter(name => environment[variableOf(name)] !== undefined)
+}
+
+function variableOf(flag: string): string {
+  return `npm_config_${flag.replaceAll('-', '_')}`
 }
 
 /** The help of one command. */

@@ -14,6 +14,7 @@ import {
   commandHelp,
   flagsKeptByNpm,
   parseCommandLine,
+  refuseCautionKeptByNpm,
   UsageError,
 } from './command.ts'
 import { keepCacheBound } from './host/cache.ts'
@@ -51,6 +52,7 @@ async function main(words: string[]): Promise<number> {
   if (asksForHelp(command, rest)) return answer(commandHelp(command))
   for (const line of flagsKeptByNpm(command, process.env)) warn(line)
   const parsed = parseCommandLine(command, rest)
+  refuseCautionKeptByNpm(command, parsed, process.env)
   if (command.completes === 'machines' && command.actions === undefined)
     for (const operand of parsed.operands) asUsage(command.name, () => checkMachineName(operand))
   for (const line of parsed.warnings ?? []) warn(line)

@@ -22,7 +22,12 @@ export const cacheCommand: Command = {
       check: parseSize,
       actions: ['prune'],
     },
-    'dry-run': { type: 'boolean', help: 'prune: only report what would be freed', actions: ['prune'] },
+    'dry-run': {
+      type: 'boolean',
+      help: 'prune: only report what would be freed',
+      actions: ['prune'],
+      isCautious: true,
+    },
     json: { type: 'boolean', help: 'print the result as JSON, with sizes in bytes' },
   },
   operands: { min: 0, max: 1 },

@@ -1,14 +1,23 @@
 import { ARCHS, DEFAULT_ARCH, forArch } from '#lib/architecture.ts'
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
+import { changeLines, offerText } from '../../release/channel-lines.ts'
 import { checkChannelName } from '../../release/host/folder.ts'
-import { type Publisher, publishChannels } from '../../release/host/publish.ts'
+import { type Publisher, previewChannels, publishChannels } from '../../release/host/publish.ts'
 import { Survey } from '../../release/host/survey.ts'
 import { CHANNEL_DAYS_MAX, type ChannelEdit } from '../../release/next-channel.ts'
-import { describeWaves, parseWaves } from '../../release/waves.ts'
+import { parseWaves } from '../../release/waves.ts'
 import { type Arguments, asUsage, type CliContext, type Command, type Flag, UsageError } from '../command.ts'
 import { ARCH_FLAG } from './arch.ts'
-import { KEY_FLAGS, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
+import {
+  KEY_FLAGS,
+  newKeysLine,
+  OUT_FLAG,
+  openPublisher,
+  PUBLISH_FLAGS,
+  placeName,
+  readPublisher,
+} from './operator.ts'
 
 /** Which machines of a channel may install a release, and when. */
 export const OFFER_FLAGS: Record<string, Flag> = {
@@ -17,6 +26,7 @@ export const OFFER_FLAGS: Record<string, Flag> = {
     value: 'LIST',
     help: 'roll out in waves, such as 1%,10%+4h,100%+2d; `none` updates all machines at once',
     check: text => parseWaves(text, Date.now()),
+    isCautious: true,
   },
   critical: { type: 'boolean', help: 'skip the waves, for a vulnerability that is being exploited' },
   from: {
@@ -67,7 +77,7 @@ export const channelCommand: Command = {
       value: 'N',
       help: 'machines refuse releases with a lower rollback index',
     },
-    show: { type: 'boolean', help: 'show the channel without changing or signing it' },
+    show: { type: 'boolean', help: 'show the channel without changing or signing it', isCautious: true },
     ...KEY_FLAGS,
     json: { type: 'boolean', help: 'print the channel as JSON; with --all, one line per channel' },
   },
@@ -87,30 +97,24 @@ export const channelCommand: Command = {
       'machines older than 1.5.0 update to 1.5.0 first',
     ],
   ],
+  async plan(parsed, context) {
+    const { name, edit, isEdited } = readEdit(parsed)
+    if (parsed.set('show')) return { lines: [], asks: false }
+    const place = placeName(parsed, context)
+    const signing = `This signs ${name === undefined ? 'all channels' : `channel ${name}`} in ${place} for ${edit.days} days.`
+    // A timer signs each day, and goes on past a channel that is in trouble. A preview must not stop that.
+    if (!isEdited && !parsed.set('dry-run')) return { lines: [signing], asks: false }
+    const publisher = await readPublisher(parsed, context)
+    if (publisher === undefined) return { lines: [newKeysLine(parsed), signing], asks: isEdited }
+    const lines: string[] = []
+    for (const one of name === undefined ? await withChannels(publisher) : [publisher])
+      for (const { before, channel } of await previewChannels(one, name, edit))
+        lines.push(...changeLines(before, channel, place, Date.now()))
+    return { lines, asks: isEdited }
+  },
   async run(parsed, context) {
-    const [operand] = parsed.operands
-    const name = parsed.set('all')
-      ? undefined
-      : asUsage('channel', () => checkChannelName(operand ?? 'stable'))
-    const edits = EDITS.filter(flag => parsed.set(flag) || parsed.all(flag).length > 0)
-    if (parsed.set('show') && edits.length > 0)
-      throw new UsageError(
-        `channel: --show changes nothing, so --${edits[0]} has no effect`,
-        'give one of them',
-      )
-    const single = operand ?? edits.filter(flag => flag !== 'days').map(flag => `--${flag}`)[0]
-    if (name === undefined && single !== undefined)
-      throw new UsageError(`channel: --all cannot be used with ${single}`, 'name one channel to change it')
+    const { name, edit } = readEdit(parsed)
     const publisher = await openPublisher(parsed, context)
-    const edit = {
-      ...offerOf(parsed),
-      version: parsed.text('version'),
-      add: versionsIn(parsed, 'add'),
-      remove: versionsIn(parsed, 'remove'),
-      revoke: versionsIn(parsed, 'revoke'),
-      minRollbackIndex: parsed.count('min-rollback-index', { min: 0, max: 1_000_000 }),
-      isNew: parsed.set('new'),
-    }
     const channels: Channel[] = []
     const failures: unknown[] = []
     // One architecture's trouble must not let the channels of the other expire.
@@ -130,6 +134,30 @@ export const channelCommand: Command = {
     for (const channel of shown) showChannel(channel, publisher, parsed, context)
     return 0
   },
+}
+
+function readEdit(parsed: Arguments) {
+  const [operand] = parsed.operands
+  const name = parsed.set('all') ? undefined : asUsage('channel', () => checkChannelName(operand ?? 'stable'))
+  const edits = EDITS.filter(flag => parsed.set(flag) || parsed.all(flag).length > 0)
+  if (parsed.set('show') && edits.length > 0)
+    throw new UsageError(
+      `channel: --show changes nothing, so --${edits[0]} has no effect`,
+      'give one of them',
+    )
+  const single = operand ?? edits.filter(flag => flag !== 'days').map(flag => `--${flag}`)[0]
+  if (name === undefined && single !== undefined)
+    throw new UsageError(`channel: --all cannot be used with ${single}`, 'name one channel to change it')
+  const edit = {
+    ...offerOf(parsed),
+    version: parsed.text('version'),
+    add: versionsIn(parsed, 'add'),
+    remove: versionsIn(parsed, 'remove'),
+    revoke: versionsIn(parsed, 'revoke'),
+    minRollbackIndex: parsed.count('min-rollback-index', { min: 0, max: 1_000_000 }),
+    isNew: parsed.set('new'),
+  }
+  return { name, edit, isEdited: edits.some(flag => flag !== 'days') }
 }
 
 /** A publisher for each architecture that has channels, unless one is named. */
@@ -195,11 +223,7 @@ export function showChannel(
   context.print(
     `channel ${channel.channel}${forArch(channel.arch)} in ${destination?.name ?? out}, expires on ${channel.expires.slice(0, 10)}`,
   )
-  for (const { version, waves, critical, from, rollbackIndex } of channel.releases.toReversed()) {
-    const facts = [critical ? 'critical: all machines at once' : describeWaves(waves, Date.now())]
-    if (from !== undefined) facts.push(`requires ${from} or later`)
-    if (rollbackIndex > 0) facts.push(`rollback index ${rollbackIndex}`)
-    context.print(`  ${version.padEnd(12)} ${facts.join('; ')}`)
-  }
+  for (const one of channel.releases.toReversed())
+    context.print(`  ${one.version.padEnd(12)} ${offerText(one, Date.now())}`)
   if (channel.revoked.length > 0) context.print(`  revoked: ${channel.revoked.join(', ')}`)
 }

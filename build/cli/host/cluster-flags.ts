@@ -3,6 +3,7 @@ import { ARCH_FLAG } from './arch.ts'
 import { KEY_FLAGS } from './operator.ts'
 
 const GROWING = ['create', 'add']
+const CHANGING = [...GROWING, 'remove', 'apply', 'update']
 const BUILDING = ['create', 'update', 'iso']
 
 export const CLUSTER_FLAGS: Record<string, Flag> = {
@@ -11,6 +12,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     value: 'DIR',
     help: "the cluster's folder, which belongs in git",
     default: 'cluster',
+    isCautious: true,
   },
   deploy: {
     type: 'string',
@@ -59,9 +61,20 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     help: 'create, add: time after which a server that is not reached returns to its old system',
     default: '15',
     actions: GROWING,
+    isCautious: true,
   },
-  'dry-run': { type: 'boolean', help: 'stop after the plan', actions: [...GROWING, 'remove', 'apply'] },
-  yes: { type: 'boolean', short: 'y', help: 'remove, apply: do not ask', actions: ['remove', 'apply'] },
+  'dry-run': {
+    type: 'boolean',
+    help: `${CHANGING.join(', ')}, iso: show the plan, and change nothing`,
+    actions: [...CHANGING, 'iso'],
+    isCautious: true,
+  },
+  yes: {
+    type: 'boolean',
+    short: 'y',
+    help: `${CHANGING.join(', ')}: do not ask; erasing a server takes --erase`,
+    actions: CHANGING,
+  },
   'lose-data': {
     type: 'boolean',
     help: "remove: also a machine that has an app's data",
@@ -78,7 +91,12 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     actions: ['apply'],
   },
   now: { type: 'boolean', help: 'update: restart the machines at once, one at a time', actions: ['update'] },
-  back: { type: 'boolean', help: 'update: roll back to the release before', actions: ['update'] },
+  back: {
+    type: 'boolean',
+    help: 'update: roll back to the release before',
+    actions: ['update'],
+    isCautious: true,
+  },
   builder: {
     type: 'string',
     value: 'PLACE',

@@ -1,11 +1,9 @@
-import { mkdir } from 'node:fs/promises'
 import { hostname } from 'node:os'
-import { createInterface } from 'node:readline/promises'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { apply } from '../../cluster/host/apply.ts'
 import { mistakesIn, pendingOf } from '../../cluster/host/configure.ts'
-import { makeDisc } from '../../cluster/host/disc.ts'
+import { discLines, makeDisc } from '../../cluster/host/disc.ts'
 import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
 import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
@@ -15,19 +13,27 @@ import { deploy, dnsAdvice, fleetctl, ssh, unsetAdvice, whyNoDeploy } from '../.
 import { Releases } from '../../cluster/host/releases.ts'
 import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
-import { type Asker, Ssh } from '../../cluster/host/ssh.ts'
+import { Ssh } from '../../cluster/host/ssh.ts'
 import { update } from '../../cluster/host/update.ts'
 import { nameServers, readDiskWishes } from '../../cluster/names.ts'
 import { installed, MACHINES_MAX, SETTINGS_FILE, type Settings } from '../../cluster/settings.ts'
 import { sshConfigOf } from '../../cluster/ssh-arguments.ts'
 import { statusLines, statusOf, statusScript } from '../../cluster/status.ts'
-import { askAt } from '../../release/host/passphrase.ts'
-import { type Arguments, asUsage, type CliContext, type Command, UsageError } from '../command.ts'
+import {
+  type Arguments,
+  asUsage,
+  type CliContext,
+  type Command,
+  type Effect,
+  UsageError,
+} from '../command.ts'
 import { archOption } from './arch.ts'
 import { CLUSTER_EXAMPLES, CLUSTER_FLAGS } from './cluster-flags.ts'
 import { findPassphrases } from './operator.ts'
+import { terminalAsker } from './plan.ts'
 
 interface Action {
+  effect: Effect
   operands: string
   /** Returns the exit status, or nothing for 0. */
   run(
@@ -42,14 +48,16 @@ const PAUSE_MS = 3000
 const WAY_BACK_MINUTES = { min: 2, max: 240 }
 
 const ACTIONS: Record<string, Action> = {
-  create: { operands: '[NAME=]DESTINATION...', run: create },
-  add: { operands: '[NAME=]DESTINATION...', run: create },
+  create: { effect: 'plans', operands: '[NAME=]DESTINATION...', run: create },
+  add: { effect: 'plans', operands: '[NAME=]DESTINATION...', run: create },
   remove: {
+    effect: 'plans',
     operands: 'NAME',
     run: (session, parsed, [name]) =>
       remove(session, name!, { ...askingOf(parsed), losesData: parsed.set('lose-data') }),
   },
   apply: {
+    effect: 'plans',
     operands: '',
     run: (session, parsed) =>
       apply(session, {
@@ -58,11 +66,13 @@ const ACTIONS: Record<string, Action> = {
         rotates: parsed.set('rotate'),
       }),
   },
-  status: { operands: '', run: status },
+  status: { effect: 'reads', operands: '', run: status },
   update: {
+    effect: 'plans',
     operands: '',
     run: (session, parsed) =>
       update(session, {
+        ...askingOf(parsed),
         isNow: parsed.set('now'),
         goesBack: parsed.set('back'),
         isQuick: parsed.set('quick'),
@@ -71,6 +81,7 @@ const ACTIONS: Record<string, Action> = {
       }),
   },
   ssh: {
+    effect: 'relays',
     operands: '',
     run(session, { rest: [name, ...words] = [] }) {
       if (name === undefined)
@@ -78,8 +89,9 @@ const ACTIONS: Record<string, Action> = {
       return ssh(session, machineNamed(session, name), words)
     },
   },
-  fleetctl: { operands: '', run: (session, { rest = [] }) => fleetctl(session, rest) },
+  fleetctl: { effect: 'relays', operands: '', run: (session, { rest = [] }) => fleetctl(session, rest) },
   'ssh-config': {
+    effect: 'reads',
     operands: '',
     async run({ folder, reach, print }) {
       const blocks = installed(folder.settings).map(async one =>
@@ -88,7 +100,7 @@ const ACTIONS: Record<string, Action> = {
       print((await Promise.all(blocks)).join('\n\n'))
     },
   },
-  iso: { operands: '', run: iso },
+  iso: { effect: 'writes', operands: '', run: iso },
 }
 
 export const clusterCommand: Command = {
@@ -98,6 +110,7 @@ export const clusterCommand: Command = {
   flags: CLUSTER_FLAGS,
   operands: { min: 1, max: MACHINES_MAX + 1 },
   actions: Object.keys(ACTIONS),
+  effect: Object.fromEntries(Object.entries(ACTIONS).map(([name, { effect }]) => [name, effect])),
   takesRest: true,
   verbatimActions: ['ssh', 'fleetctl'],
   examples: CLUSTER_EXAMPLES,
@@ -178,6 +191,8 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     keyFiles: parsed.all('ssh-key'),
     erase: parsed.all('erase'),
     isDryRun,
+    isSure: parsed.set('yes'),
+    sequel: file === undefined ? [] : [`Then ${file} is deployed, without another question.`],
     isQuick: parsed.set('quick'),
     isLocked: parsed.set('locked'),
     builder: parsed.text('builder') as Settings['builder'] | undefined,
@@ -211,30 +226,17 @@ async function iso(session: Session, parsed: Arguments, _: string[], { out }: Cl
   const logins = given.length > 0 ? given : session.folder.logins
   if (logins.length === 0)
     throw new UserError('nobody could log in to the disc', 'name your key with --ssh-key FILE')
-  await mkdir(out, { recursive: true })
-  session.print(
-    await makeDisc(session, {
-      logins,
-      out,
-      isQuick: parsed.set('quick'),
-      isLocked: parsed.set('locked'),
-      variant: parsed.text('variant'),
-      arch: archOption(parsed),
-    }),
-  )
-  session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')
-}
-
-function terminalAsker(signal: AbortSignal): Asker {
-  return {
-    secret: askAt(process.stdin, process.stderr),
-    async line(question) {
-      // Without `terminal`, Ctrl-C stays a signal, and the end of the input an empty answer.
-      using lines = createInterface({ input: process.stdin, output: process.stderr, terminal: false })
-      const closed = new Promise<string>(resolve => lines.once('close', () => resolve('')))
-      return await Promise.race([lines.question(question, { signal }), closed])
-    },
+  const wish = {
+    logins,
+    out,
+    isQuick: parsed.set('quick'),
+    isLocked: parsed.set('locked'),
+    variant: parsed.text('variant'),
+    arch: archOption(parsed),
   }
+  if (parsed.set('dry-run')) return session.print((await discLines(session, wish)).join('\n'))
+  session.print(await makeDisc(session, wish))
+  session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')
 }
 
 function userName(): string {

@@ -13,6 +13,7 @@ import { fleetctlCommand } from './fleetctl.ts'
 import { keysCommand } from './keys.ts'
 import { lockCommand } from './lock.ts'
 import { networkCommand } from './network.ts'
+import { withPlan } from './plan.ts'
 import { haltCommand, resumeCommand, suspendCommand } from './power.ts'
 import { pushCommand } from './push.ts'
 import { pxeCommand } from './pxe.ts'
@@ -48,36 +49,42 @@ const completionCommand: Command = {
   },
 }
 
-/** Every command of `orlop`, in the order of the help. */
-export const COMMANDS: readonly Command[] = [
-  buildCommand,
-  upCommand,
-  sshCommand,
-  sshConfigCommand,
-  fleetctlCommand,
-  consoleCommand,
-  statusCommand,
-  haltCommand,
-  reloadCommand,
-  suspendCommand,
-  resumeCommand,
-  destroyCommand,
-  networkCommand,
-  clusterCommand,
-  validateCommand,
-  releaseCommand,
-  { ...pushCommand, completes: 'machines' },
-  extensionCommand,
-  channelCommand,
-  keysCommand,
-  serveCommand,
-  pxeCommand,
-  { ...inspectCommand, completes: 'files' },
-  { ...verifyCommand, completes: 'files' },
-  { ...diffCommand, completes: 'files' },
-  lockCommand,
-  cacheCommand,
-  doctorCommand,
-  completionCommand,
-  versionCommand,
+const TABLE: readonly (Command & Required<Pick<Command, 'effect'>>)[] = [
+  { ...buildCommand, effect: 'writes' },
+  { ...upCommand, effect: 'plans' },
+  { ...sshCommand, effect: 'relays' },
+  { ...sshConfigCommand, effect: 'reads' },
+  { ...fleetctlCommand, effect: 'relays' },
+  { ...consoleCommand, effect: 'relays' },
+  { ...statusCommand, effect: 'reads' },
+  { ...haltCommand, effect: 'plans' },
+  { ...reloadCommand, effect: 'plans' },
+  { ...suspendCommand, effect: 'plans' },
+  { ...resumeCommand, effect: 'plans' },
+  { ...destroyCommand, effect: 'plans' },
+  {
+    ...networkCommand,
+    effect: { status: 'reads', partition: 'plans', cut: 'plans', slow: 'plans', heal: 'plans' },
+  },
+  { ...clusterCommand, effect: clusterCommand.effect! },
+  { ...validateCommand, effect: 'reads' },
+  { ...releaseCommand, effect: 'plans' },
+  { ...pushCommand, completes: 'machines', effect: 'plans' },
+  { ...extensionCommand, effect: { install: 'plans', remove: 'plans', build: 'writes' } },
+  { ...channelCommand, effect: 'plans' },
+  // Machines learn of new keys only by `channel`.
+  { ...keysCommand, effect: 'writes' },
+  { ...serveCommand, effect: 'writes' },
+  { ...pxeCommand, effect: 'writes' },
+  { ...inspectCommand, completes: 'files', effect: 'reads' },
+  { ...verifyCommand, completes: 'files', effect: 'reads' },
+  { ...diffCommand, completes: 'files', effect: 'reads' },
+  { ...lockCommand, effect: 'writes' },
+  { ...cacheCommand, effect: { show: 'reads', prune: 'writes' } },
+  { ...doctorCommand, effect: 'reads' },
+  { ...completionCommand, effect: 'reads' },
+  { ...versionCommand, effect: 'reads' },
 ]
+
+/** Every command of `orlop`, in the order of the help. */
+export const COMMANDS: readonly Command[] = TABLE.map(withPlan)

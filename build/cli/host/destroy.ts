@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { forgetSecrets } from '../../vm/cluster/host/secrets.ts'
 import { Emulator } from '../../vm/machine/host/emulator.ts'
-import type { CliContext, Command } from '../command.ts'
+import type { Arguments, CliContext, Command } from '../command.ts'
 import { clusterNames, homeFolder, lookUp, machineNames, type NamedMachine, stopShared } from './machines.ts'
 import { existingMachines, NAMES_MAX } from './power.ts'
 
@@ -11,7 +11,7 @@ export const destroyCommand: Command = {
   name: 'destroy',
   summary: 'power machines off and delete them with their disks',
   usage: '[NAME]...',
-  flags: { force: { type: 'boolean', help: 'ignored; accepted for older scripts' } },
+  flags: { force: { type: 'boolean', help: 'the same as --yes' } },
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [
@@ -21,10 +21,17 @@ export const destroyCommand: Command = {
     ],
     ['npm run orlop -- destroy', 'deletes all machines and the cluster, with its secret'],
   ],
+  async plan(parsed) {
+    const names = (await doomedMachines(parsed)).map(({ name }) => name)
+    const lines = [`This powers off ${names.join(', ')}, and DELETES ALL THEIR DISKS.`]
+    if (names.length === 1) lines[0] = `This powers off ${names[0]}, and DELETES ITS DISK.`
+    const members = await clusterNames()
+    if (members.length > 0 && members.every(name => names.includes(name)))
+      lines.push('No machine of the cluster is left then, so its secret is deleted too.')
+    return { lines, asks: !parsed.set('force') }
+  },
   async run(parsed, context) {
-    if (parsed.operands.length === 0 && (await machineNames()).length === 0)
-      throw new UserError('there are no machines to destroy')
-    const machines = await existingMachines(parsed)
+    const machines = await doomedMachines(parsed)
     const results = await Promise.allSettled(machines.map(machine => destroy(machine, context)))
     const failed = results.find(result => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
@@ -35,6 +42,12 @@ export const destroyCommand: Command = {
     else if ((await clusterNames()).length === 0) await forgetSecrets(cluster)
     return 0
   },
+}
+
+async function doomedMachines(parsed: Arguments): Promise<NamedMachine[]> {
+  if (parsed.operands.length === 0 && (await machineNames()).length === 0)
+    throw new UserError('there are no machines to destroy')
+  return await existingMachines(parsed)
 }
 
 async function destroy({ name, folder }: NamedMachine, context: CliContext): Promise<void> {

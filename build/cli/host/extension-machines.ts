@@ -2,7 +2,7 @@ import { describeFailure, UserError } from '#lib/errors.ts'
 import { askGuest, type Guest } from '../../extensions/host/deliver.ts'
 import type { Machine } from '../../vm/machine/host/machine.ts'
 import type { Arguments, CliContext } from '../command.ts'
-import { lookUp, machineCalled, machineNames, openMachine } from './machines.ts'
+import { lookUp, machineCalled, machineNames, needRunning, openMachine } from './machines.ts'
 
 export interface Target {
   machine: Machine
@@ -65,8 +65,13 @@ export async function onMachines(job: Job, parsed: Arguments, context: CliContex
   }
 }
 
-async function chooseMachines(parsed: Arguments, context: CliContext): Promise<string[]> {
+/** `chooseMachines` returns the machines that `--machine` names, else all that run. @throws UserError */
+export async function chooseMachines(
+  parsed: Arguments,
+  context: Pick<CliContext, 'progress'>,
+): Promise<string[]> {
   const named = parsed.all('machine')
+  for (const name of named) await needRunning(name)
   if (named.length > 0) return named
   const running: string[] = []
   const halted: string[] = []

@@ -5,6 +5,7 @@ import { archWords } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { namesIn } from '#lib/host/files.ts'
+import { silent } from '#lib/progress.ts'
 import { EXTENSION_NAME } from '../../../update-engine/extensions/document.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { compareVersions, VERSION } from '../../../update-engine/release/version.ts'
@@ -18,7 +19,7 @@ import { listData, ownFolder } from '../../host/data.ts'
 import { openKeys } from '../../release/host/keeper.ts'
 import { type Arguments, asUsage, type CliContext, type Command, suggest, UsageError } from '../command.ts'
 import { ARCH_FLAG, archOption } from './arch.ts'
-import { type Job, onMachines, reportOutcomes } from './extension-machines.ts'
+import { chooseMachines, type Job, onMachines, reportOutcomes } from './extension-machines.ts'
 import { findPassphrases, KEY_FLAGS, keyFolders } from './operator.ts'
 
 const UNDONE = 'skipped, because package scripts do not run'
@@ -34,6 +35,7 @@ export const extensionCommand: Command = {
       help: 'change only this machine; repeatable (default: all running machines)',
       multiple: true,
       actions: ['install', 'remove'],
+      isCautious: true,
     },
     package: {
       type: 'string',
@@ -76,14 +78,21 @@ export const extensionCommand: Command = {
       'builds a file to install on other machines with `sudo extensionctl install FILE`',
     ],
   ],
+  async plan(parsed, context) {
+    const { action, names } = readOperands(parsed)
+    if (action === 'install') await readNeeds(names, parsed, context)
+    // `run` names the machines that it skips.
+    const machines = (await chooseMachines(parsed, { progress: silent })).join(', ')
+    const list = names.join(', ')
+    if (action === 'remove')
+      return { lines: [`This stops ${list} on ${machines}, and removes all but the data.`], asks: false }
+    const isNew = (await readRecipe(context.root, names[0]!)) === undefined
+    const recipe = isNew ? [`This writes ${recipePath(names[0]!)}.`] : []
+    return { lines: [...recipe, `This installs ${list} on ${machines}.`], asks: false }
+  },
   async run(parsed, context) {
-    const [action, ...words] = parsed.operands
-    const names = [...new Set(words)]
-    for (const name of names) asUsage('extension', () => checkExtensionName(name))
+    const { action, names } = readOperands(parsed)
     if (action === 'remove') return await remove(names, parsed, context)
-    const packages = parsed.all('package')
-    if (names.length > 1 && (action === 'build' || packages.length > 0))
-      throw new UsageError(`extension: ${action === 'build' ? 'build' : '--package'} takes one NAME`)
     if (action === 'install') return await install(names, parsed, context)
     await readNeeds(names, parsed, context)
     const out = parsed.text('out') ?? join(context.out, 'extensions')
@@ -93,6 +102,15 @@ export const extensionCommand: Command = {
     if (parsed.text('version') === undefined) await noteReleases(built, context)
     return 0
   },
+}
+
+function readOperands(parsed: Arguments): { action: string; names: string[] } {
+  const [action = '', ...words] = parsed.operands
+  const names = [...new Set(words)]
+  for (const name of names) asUsage('extension', () => checkExtensionName(name))
+  if (action !== 'remove' && names.length > 1 && (action === 'build' || parsed.all('package').length > 0))
+    throw new UsageError(`extension: ${action === 'build' ? 'build' : '--package'} takes one NAME`)
+  return { action, names }
 }
 
 /** Says how to build for machines that have taken a release, since they refuse a file for the checkout's version. */

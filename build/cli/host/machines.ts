@@ -151,6 +151,12 @@ export async function openMachine({ name, folder }: NamedMachine, context: CliCo
   throw notRunning(name, found !== undefined)
 }
 
+/** `needRunning` checks a machine without connecting to it. @throws UserError as `openMachine` */
+export async function needRunning(name: string): Promise<void> {
+  const found = await lookUp(machineCalled(name).folder)
+  if (!found?.running) throw notRunning(name, found !== undefined)
+}
+
 /** The error for commands that need a running machine. */
 export function notRunning(name: string, exists: boolean): UserError {
   return new UserError(

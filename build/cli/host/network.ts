@@ -50,50 +50,72 @@ export const networkCommand: Command = {
     ],
     ['npm run orlop -- network heal', 'removes all faults'],
   ],
+  async plan(parsed, context) {
+    return { lines: readAction(parsed, context).lines, asks: false }
+  },
   async run(parsed, context) {
-    const act = plan(parsed, context)
+    const { act } = readAction(parsed, context)
     await act(await SwitchClient.open(join(homeFolder(), 'cluster', 'switch')))
     return 0
   },
 }
 
 /** Reads the command line before the switch is asked, so that wrong usage is reported without a switch too. */
-function plan(parsed: Arguments, { print }: CliContext): (client: SwitchClient) => Promise<void> {
+function readAction(
+  parsed: Arguments,
+  { print }: CliContext,
+): { lines: string[]; act(client: SwitchClient): Promise<void> } {
   const [action = 'status', ...operands] = parsed.operands
   const names = [...operands, ...(parsed.rest ?? [])]
   switch (action) {
     case 'partition': {
       const groups = groupsOf(operands, parsed.rest)
-      return async client => {
-        await client.partition(groups)
-        print(`Partitioned: ${groups.map(group => group.join(' ')).join(' | ')}`)
+      const shown = groups.map(group => group.join(' ')).join(' | ')
+      return {
+        lines: [`This splits the network into ${shown}.`],
+        async act(client) {
+          await client.partition(groups)
+          print(`Partitioned: ${shown}`)
+        },
       }
     }
     case 'cut': {
       const [from, to] = way(names, 'cut')
-      return async client => {
-        await client.cut(from, to)
-        print(`Traffic from ${from} to ${to} is dropped.`)
+      return {
+        lines: [`This cuts the link from ${from} to ${to}.`],
+        async act(client) {
+          await client.cut(from, to)
+          print(`Traffic from ${from} to ${to} is dropped.`)
+        },
       }
     }
     case 'slow': {
       const [from, to] = way(names, 'slow')
       const link = linkOf(parsed)
-      return async client => {
-        await client.link({ from, to, ...link })
-        print(`The link from ${from} to ${to} is changed.`)
+      return {
+        lines: [`This sets the link from ${from} to ${to}: ${linkText(link)}.`],
+        async act(client) {
+          await client.link({ from, to, ...link })
+          print(`The link from ${from} to ${to} is changed.`)
+        },
       }
     }
     case 'heal':
       expect(names.length === 0, 'heal takes no names')
-      return async client => {
-        await client.heal()
-        print('All network faults are removed.')
+      return {
+        lines: ['This mends all links between the machines.'],
+        async act(client) {
+          await client.heal()
+          print('All network faults are removed.')
+        },
       }
     default:
       expect(names.length === 0, 'status takes no names')
-      return async client => {
-        for (const line of describe(await client.status(), parsed.set('json'))) print(line)
+      return {
+        lines: [],
+        async act(client) {
+          for (const line of describe(await client.status(), parsed.set('json'))) print(line)
+        },
       }
   }
 }
@@ -128,11 +150,12 @@ function faultLines({ groups, isolated, cuts, links }: SwitchStatus['faults']): 
     ...(groups.length > 0 ? [`partitioned: ${groups.map(group => group.join(' ')).join(' | ')}`] : []),
     ...isolated.map(({ port, direction }) => `${port}: isolated, ${direction}`),
     ...cuts.map(({ from, to }) => `${from} to ${to}: cut`),
-    ...links.map(
-      ({ from, to, delayMs, jitterMs, dropRatio }) =>
-        `${from} to ${to}: delay ${delayMs} ms, jitter ${jitterMs} ms, loss ${dropRatio * 100} %`,
-    ),
+    ...links.map(link => `${link.from} to ${link.to}: ${linkText(link)}`),
   ]
+}
+
+function linkText({ delayMs, jitterMs, dropRatio }: ReturnType<typeof linkOf>): string {
+  return `delay ${delayMs} ms, jitter ${jitterMs} ms, loss ${dropRatio * 100} %`
 }
 
 function way(names: readonly string[], action: string): [string, string] {

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { openKeys } from '../../release/host/keeper.ts'
-import { keysFolder } from '../../release/host/keyring.ts'
+import { FOLDERS, Keyring, keysFolder } from '../../release/host/keyring.ts'
 import { askAt, Passphrases } from '../../release/host/passphrase.ts'
 import type { Publisher } from '../../release/host/publish.ts'
 import { Destination } from '../../release/host/rsync.ts'
@@ -86,13 +86,39 @@ export async function openPublisher(parsed: Arguments, context: CliContext): Pro
     context.progress.note(
       `The root document expires in ${left} days, and updates stop then: run \`npm run orlop -- keys renew\`.`,
     )
+  return {
+    ...placesOf(parsed, context),
+    keyring,
+    passphrases: await findPassphrases(parsed),
+    note: line => context.progress.note(line),
+  }
+}
+
+/** `readPublisher` is for a plan: it makes no keys and reads no passphrase. It returns undefined if there are no keys. */
+export async function readPublisher(parsed: Arguments, context: CliContext): Promise<Publisher | undefined> {
+  const { folder, others } = keyFolders(parsed)
+  const keyring =
+    (await Keyring.read(folder, others)) ?? (await Keyring.read(join(folder, FOLDERS.development)))
+  return (
+    keyring && { ...placesOf(parsed, context), keyring, passphrases: new Passphrases(undefined, undefined) }
+  )
+}
+
+/** `placeName` returns the folder whose channels count, for messages. */
+export function placeName(parsed: Arguments, context: CliContext): string {
+  return parsed.text('publish') ?? releasesFolder(parsed, context)
+}
+
+/** `newKeysLine` is the line of a plan for a host without keys. */
+export function newKeysLine(parsed: Arguments): string {
+  return `This creates development keys in ${keyFolders(parsed).folder}.`
+}
+
+function placesOf(parsed: Arguments, context: CliContext): Pick<Publisher, 'out' | 'arch' | 'destination'> {
   const place = parsed.text('publish')
   return {
     out: releasesFolder(parsed, context),
     arch: archOption(parsed),
-    keyring,
-    passphrases: await findPassphrases(parsed),
     destination: place === undefined ? undefined : new Destination(place, context.signal),
-    note: line => context.progress.note(line),
   }
 }

@@ -3,7 +3,7 @@ import { UserError } from '#lib/errors.ts'
 import type { Cluster } from '../../vm/cluster/host/cluster.ts'
 import { TimeoutError, unlessAborted } from '../../vm/machine/host/deadline.ts'
 import { forgetMemory, Machine } from '../../vm/machine/host/machine.ts'
-import type { Arguments, CliContext, Command } from '../command.ts'
+import type { Arguments, CliContext, Command, Plan } from '../command.ts'
 import {
   CONFIG_FLAG,
   lookUp,
@@ -66,6 +66,12 @@ async function withEach(parsed: Arguments, act: (named: NamedMachine) => Promise
   return 0
 }
 
+/** `planFor` says what a command does to the named machines, or to all. A later command undoes it, so it asks nothing. */
+async function planFor(parsed: Arguments, line: (names: string) => string): Promise<Plan> {
+  const names = (await existingMachines(parsed)).map(({ name }) => name)
+  return { lines: [line(names.join(', '))], asks: false }
+}
+
 async function halt(named: NamedMachine, force: boolean, context: CliContext): Promise<void> {
   const found = await lookUp(named.folder)
   if (found === undefined) throw notRunning(named.name, false)
@@ -92,6 +98,12 @@ export const haltCommand: Command = {
     ['npm run orlop -- halt && npm run orlop -- up', 'stops all machines, and starts them again'],
     ['npm run orlop -- halt core-02', 'stops one machine'],
   ],
+  plan: parsed =>
+    planFor(parsed, names =>
+      parsed.set('force')
+        ? `This powers off ${names} without a clean shutdown, and discards any saved memory.`
+        : `This shuts down ${names}.`,
+    ),
   async run(parsed, context) {
     const status = await withEach(parsed, named => halt(named, parsed.set('force'), context))
     await stopShared()
@@ -115,6 +127,10 @@ export const suspendCommand: Command = {
     ['npm run orlop -- suspend core-01', 'pauses core-01 until `resume`'],
     ['npm run orlop -- suspend --to-disk', 'saves all machines to disk'],
   ],
+  plan: parsed =>
+    planFor(parsed, names =>
+      parsed.set('to-disk') ? `This saves ${names} to disk.` : `This pauses ${names}.`,
+    ),
   async run(parsed, context) {
     const status = await withEach(parsed, named =>
       withMachine(named, context, async machine => {
@@ -137,6 +153,7 @@ export const resumeCommand: Command = {
   operands: { min: 0, max: NAMES_MAX },
   completes: 'machines',
   examples: [['npm run orlop -- resume core-01', 'continues where it was suspended']],
+  plan: parsed => planFor(parsed, names => `This resumes ${names}.`),
   async run(parsed, context) {
     await shareForSaved(await existingMachines(parsed), await openCluster(parsed, context))
     return await withEach(parsed, async named => {

@@ -17,12 +17,13 @@ import { describeRestart, type Restart, restartOf } from '../../release/restart.
 import { describeOperation, StatusReader, type UpdateStatus } from '../../release/status.ts'
 import type { Ssh } from '../../vm/machine/host/ssh.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
-import { lookUp, machineCalled, openMachine } from './machines.ts'
+import { lookUp, machineCalled, needRunning, openMachine } from './machines.ts'
 import { releasesFolder } from './operator.ts'
 
 /** Where the release lies on the machine during installation. The agent cannot see the temporary folders. */
 const PLACE = '/home/core/.orlop-release'
-const INSTALL_MS_MAX = 3_600_000
+/** The agent reports its progress, and may be silent for this long. */
+const SILENCE_MS_MAX = 3_600_000
 const CONF_FILES = ['/etc/coreos/update.conf', '/usr/share/coreos/update.conf']
 
 export const pushCommand: Command = {
@@ -57,11 +58,18 @@ export const pushCommand: Command = {
       'installs from another release folder, for hosts without a network',
     ],
   ],
+  async plan(parsed, context) {
+    const { name, source, version } = await readPush(parsed, context)
+    await needRunning(name)
+    const lines = [
+      `This installs ${version} from ${source} on ${name}, unless it runs that already.`,
+      'The machine then restarts as its reboot strategy says.',
+    ]
+    // The former version stays in the other slot.
+    return { lines, asks: false }
+  },
   async run(parsed, context) {
-    const name = parsed.operands[0]!
-    const source = releasesFolder(parsed, context, 'release')
-    const arch = (await lookUp(machineCalled(name).folder))?.record.arch ?? DEFAULT_ARCH
-    const version = await chooseVersion(source, arch, parsed)
+    const { name, source, arch, version } = await readPush(parsed, context)
     await using machine = await openMachine(machineCalled(name), context)
     const ssh = machine.ssh
     const running = await askRunning(ssh)
@@ -87,6 +95,13 @@ export const pushCommand: Command = {
     report(ended, { name, version, restart }, parsed, context)
     return 0
   },
+}
+
+async function readPush(parsed: Arguments, context: CliContext) {
+  const name = parsed.operands[0]!
+  const source = releasesFolder(parsed, context, 'release')
+  const arch = (await lookUp(machineCalled(name).folder))?.record.arch ?? DEFAULT_ARCH
+  return { name, source, arch, version: await chooseVersion(source, arch, parsed) }
 }
 
 /** The release to push, of those that the channel offers. */
@@ -177,7 +192,7 @@ async function install(
   const command =
     agent === undefined ? `sudo update_engine_client -update ${words}` : `sudo ${agent} -now ${words}`
   try {
-    const { code, stderr } = await ssh.exec(command, { output, timeoutMs: INSTALL_MS_MAX })
+    const { code, stderr } = await ssh.exec(command, { output, silenceMs: SILENCE_MS_MAX })
     const reason = stderr.trim().split('\n').at(-1) || reader.others.at(-1)
     if (code === 0) return { status: reader.status, reason }
     throw new UserError(`${name} did not install the release: ${reason ?? `status ${code}`}`)

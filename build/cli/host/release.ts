@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { archWords } from '#lib/architecture.ts'
+import { archWords, forArch } from '#lib/architecture.ts'
+import { UserError } from '#lib/errors.ts'
 import { readText } from '#lib/host/text.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { checkVersion } from '../../../update-engine/release/version.ts'
@@ -11,22 +12,38 @@ import type { Lock } from '../../deb/lock.ts'
 import { makeExtensions } from '../../extensions/host/build.ts'
 import { readData } from '../../host/data.ts'
 import { buildSlot } from '../../host/image.ts'
+import { offerText } from '../../release/channel-lines.ts'
 import { checkChannelName } from '../../release/host/folder.ts'
-import { type Publisher, publishChannels, publishRelease } from '../../release/host/publish.ts'
-import { makeRelease, planRelease } from '../../release/host/release.ts'
+import {
+  checkAsked,
+  checkExpiry,
+  type Publisher,
+  publishChannels,
+  publishRelease,
+} from '../../release/host/publish.ts'
+import { checkNewest, makeRelease, planRelease } from '../../release/host/release.ts'
 import { Survey } from '../../release/host/survey.ts'
-import { unusedTrials } from '../../release/host/trials.ts'
+import { TRIALS_KEPT, unusedTrials } from '../../release/host/trials.ts'
 import { NOTES_BYTES_MAX } from '../../release/notes.ts'
 import { trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
 import { readVariant } from '../../variants/host/read.ts'
 import { takesExtensions } from '../../variants/variant.ts'
-import { type Arguments, type CliContext, type Command, UsageError } from '../command.ts'
+import { type Arguments, type CliContext, type Command, type Plan, suggest, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 import { ARCH_FLAG, archOption } from './arch.ts'
 import { OWNER_FLAGS, ownerOf, VARIANT_FLAG } from './build.ts'
 import { OFFER_FLAGS, offerOf, showChannel } from './channel.ts'
-import { KEY_FLAGS, keyFolders, OUT_FLAG, openPublisher, PUBLISH_FLAGS } from './operator.ts'
+import {
+  KEY_FLAGS,
+  keyFolders,
+  newKeysLine,
+  OUT_FLAG,
+  openPublisher,
+  PUBLISH_FLAGS,
+  placeName,
+  readPublisher,
+} from './operator.ts'
 import { checkNotBelow, type Refreshed, refresh } from './refresh.ts'
 
 const INDEX_MAX = 1_000_000
@@ -49,6 +66,7 @@ export const releaseCommand: Command = {
     rehearse: {
       type: 'boolean',
       help: 'with --refresh: offer it only if a virtual machine with the former release updates to it',
+      isCautious: true,
     },
     arch: ARCH_FLAG,
     variant: VARIANT_FLAG,
@@ -100,9 +118,9 @@ export const releaseCommand: Command = {
       'for cron or CI, every night: signs the channel again, and releases the fixes if there are any',
     ],
   ],
+  plan,
   async run(parsed, context) {
-    if (parsed.set('rehearse') && !parsed.set('refresh'))
-      throw new UsageError('release: --rehearse needs --refresh')
+    checkUsage(parsed)
     const notes = await notesOf(parsed, context)
     const publisher = await openPublisher(parsed, context)
     const given = parsed.text('version')
@@ -131,6 +149,66 @@ export const releaseCommand: Command = {
     else await offerRelease(publisher, version, { offer, isTrial }, parsed, context)
     return status
   },
+}
+
+function checkUsage(parsed: Arguments): void {
+  if (parsed.set('rehearse') && !parsed.set('refresh'))
+    throw new UsageError('release: --rehearse needs --refresh')
+  // The channel stores these limits. Without one they would be lost, and all machines would later update at once.
+  const limit = ['waves', 'from'].find(flag => parsed.text(flag) !== undefined)
+  if (limit !== undefined && parsed.set('no-channel'))
+    throw new UsageError(
+      `release: --${limit} has no effect with --no-channel`,
+      'give it to `orlop channel --add`',
+    )
+}
+
+async function plan(parsed: Arguments, context: CliContext): Promise<Plan> {
+  checkUsage(parsed)
+  const offer = offerOf(parsed)
+  const publisher = await readPublisher(parsed, context)
+  const [given, isRefresh] = [parsed.text('version'), parsed.set('refresh')]
+  const isTrial = publisher?.keyring.root.isForDevelopment !== false && given === undefined && !isRefresh
+  const version = given ?? (isTrial || isRefresh ? undefined : await ownVersion(context.root))
+  const channel = parsed.set('no-channel') ? undefined : parsed.text('channel')!
+  // --refresh signs the channel whatever else is wrong, so only a dry run looks for mistakes this early.
+  if (parsed.set('dry-run')) await checkAhead(publisher, version, parsed, context)
+  const what = isTrial ? 'a trial release' : version === undefined ? 'a release' : `release ${version}`
+  const variant = parsed.text('variant') === undefined ? '' : ` of the variant ${parsed.text('variant')}`
+  const when = isRefresh ? ', if Debian or Node has fixes' : ''
+  const place = placeName(parsed, context)
+  const lines = [
+    ...(publisher === undefined ? [newKeysLine(parsed)] : []),
+    `This builds and signs ${what}${variant}${forArch(archOption(parsed))}${when}.`,
+    channel === undefined
+      ? `It goes to ${place}, and no channel offers it.`
+      : `Channel ${channel} in ${place} then offers it: ${offerText(offer, Date.now())}.`,
+    ...(isTrial && channel !== undefined
+      ? [`Of the trial releases that no other channel offers, all but the newest ${TRIALS_KEPT} are deleted.`]
+      : []),
+  ]
+  // A version never changes, and machines take what is published. A trial on this computer is thrown away anyway.
+  return { lines, asks: !isTrial || parsed.text('publish') !== undefined }
+}
+
+/** `checkAhead` finds the mistakes that need no build, passphrase or mirror. @throws UserError */
+async function checkAhead(
+  publisher: Publisher | undefined,
+  version: string | undefined,
+  parsed: Arguments,
+  context: CliContext,
+): Promise<void> {
+  await notesOf(parsed, context)
+  const known = [...(await readRecipes(context.root)).keys()]
+  for (const name of await extensionsFor(parsed, context.root))
+    if (!known.includes(name)) throw new UserError(`there is no extension ${name}`, suggest(name, known))
+  if (publisher === undefined) return
+  const survey = await Survey.take(publisher)
+  checkExpiry(survey.keyring, Date.now())
+  if (version === undefined) return
+  checkAsked(publisher, survey, parsed.text('channel'), { add: [version] })
+  if (!parsed.set('allow-older') && !survey.releases.some(({ release }) => release.version === version))
+    checkNewest(version, survey.releases)
 }
 
 async function make(

@@ -14,6 +14,11 @@ export const reloadCommand: Command = {
     ['npm run orlop -- reload core-02', 'applies changed user-data to core-02'],
     ['npm run orlop -- reload --memory 2048', 'restarts all machines with more memory'],
   ],
+  async plan(parsed, context) {
+    checkStart(parsed)
+    const { lines, asks } = await haltCommand.plan!(parsed, context)
+    return { lines: [...lines, 'A start with the current config and user-data follows.'], asks }
+  },
   async run(parsed, context) {
     // A mistake must not leave the machines halted.
     checkStart(parsed)

@@ -33,6 +33,7 @@ import {
 } from './machines.ts'
 import { shareForSaved, wakeSaved } from './power.ts'
 import { askMachine } from './secret.ts'
+import { planStart, wantedMachines } from './start-plan.ts'
 import { machineStatus } from './status.ts'
 
 export { machineShape }
@@ -105,13 +106,12 @@ export const upCommand: Command = {
       'any other name starts a standalone machine without user-data',
     ],
   ],
+  plan: (parsed, context) => planStart(parsed, context, checkStart(parsed)),
   async run(parsed, given) {
     const context = besideJson(parsed, given)
     const instances = checkStart(parsed)
     const cluster = await openCluster(parsed, context)
-    const names =
-      parsed.operands.length > 0 ? parsed.operands : cluster.members(instances).map(({ name }) => name)
-    const machines = [...new Set(names)].map(machineCalled)
+    const machines = wantedMachines(parsed, cluster, instances)
     if (parsed.text('image') !== undefined && parsed.text('version') !== undefined)
       context.progress.note('--version is ignored, because --image names the image')
     await shareForSaved(machines, cluster)

@@ -52,8 +52,10 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   ]
   for (const line of plan) print(line)
   if (plan.length === 0) print('The machines are as the folder says.')
+  const isStored = isRecorded(session, cluster)
+  if (plan.length === 0 && !isStored) print('They get a copy of the folder, by which they know an older one.')
   if (speakerOf(cluster) === undefined) session.progress.note(NO_MAJORITY)
-  if (!options.isDryRun && (plan.length > 0 || !isRecorded(session, cluster))) {
+  if (!options.isDryRun && (plan.length > 0 || !isStored)) {
     if (plan.length > 0 && !options.isSure) await confirm(session, 'yes', 'add --yes')
     if (replacesKeys) await session.releases.needRootKey()
     else if (lacksBuilder(cluster, folder.settings)) await session.releases.unlock()

@@ -15,6 +15,7 @@ import { linesOf, script, sh } from '../script.ts'
 import { UNPACK_PROGRAM } from '../scripts/builder.ts'
 import { packFolder, packProgram } from './pack.ts'
 import type { Shell } from './shell.ts'
+import { Stall } from './stall.ts'
 import { fetch, send } from './transfer.ts'
 
 /** `Builder` does a job, and leaves its parts in `job.out` on this computer. */
@@ -33,7 +34,8 @@ interface Place {
 export const BUILDER_NEEDS = { memoryBytes: 1800 * 2 ** 20, freeBytes: 4e9 }
 /** Below the home of the user who logs in. It is kept, so that the next build finds its cache. */
 const HOME = '.cache/orlop-builder'
-const BUILD_MS_MAX = 3 * 3_600_000
+/** A build prints a line after each step. On a busy machine it has the lowest priority, and one step may take hours. */
+const STEP_MS_MAX = 8 * 3_600_000
 const UNPRIVILEGED = { isUnprivileged: true }
 
 /** `whyNotHere` returns the launcher's reason why this computer cannot build, if it has one. */
@@ -46,6 +48,9 @@ export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): 
   return async job => {
     const words = ['--disable-warning=ExperimentalWarning', programFile('builder')]
     const child = spawn(process.execPath, words, { cwd: folder, signal, stdio: ['pipe', 'ignore', 'pipe'] })
+    using stall = new Stall(STEP_MS_MAX)
+    stall.signal.addEventListener('abort', () => child.kill('SIGKILL'))
+    child.stderr.on('data', stall.putOff)
     // A builder that does not read its job is judged by its status.
     child.stdin.on('error', () => undefined).end(JSON.stringify(job))
     let last = ''
@@ -56,6 +61,7 @@ export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): 
     })
     const [status, killer] = await once(child, 'close')
     if (status === 0) return
+    if (stall.signal.aborted) throw new UserError(`the build ${stall.describe()}`)
     const hint = killer === 'SIGKILL' ? 'the machine may lack memory' : undefined
     const why = killer ? `it was killed by ${killer}` : last
     throw new UserError(job.isLookOnly && !killer ? why : `the build has failed: ${why}`, hint)
@@ -105,7 +111,7 @@ wc -c -- *`
       ...UNPRIVILEGED,
       input,
       onLine,
-      timeoutMs: BUILD_MS_MAX,
+      timeoutMs: STEP_MS_MAX,
     })
     const wanted = [PARTS_FILE, ...partFiles(job.extensions)]
     const files = linesOf(listing).flatMap(line => {

@@ -13,6 +13,7 @@ import type { Machine, Settings } from '../settings.ts'
 import { answering, type Seen, type Surveyed } from '../survey.ts'
 import { userDataOf } from '../user-data.ts'
 import { type Folder, LOGINS_FILE } from './folder.ts'
+import { buildMistakes } from './recipes.ts'
 import { type Look, type Session, shown, until } from './session.ts'
 import { Unreachable } from './shell.ts'
 
@@ -28,14 +29,14 @@ const ANY_SECRET = '0'.repeat(64)
 /** The new login must come before the machine undoes the change. */
 const CONFIRM_MS_MAX = (UNDO_S * 1000) / 2
 
-/** `mistakesIn` checks the user-data of every machine as the machine will. It returns a line for each mistake. */
+/** `mistakesIn` checks the settings as a build will, and the user-data as each machine will. It returns a line for each mistake. */
 export async function mistakesIn(
   folder: Folder,
   settings: Settings,
   logins: readonly Login[],
 ): Promise<string[]> {
   if (logins.length === 0) return [`${folder.shown(LOGINS_FILE)} has no key, so nobody could log in`]
-  const mistakes = new Set<string>()
+  const mistakes = new Set(await buildMistakes(folder, settings))
   for (const machine of settings.machines) {
     const additions = folder.additionsFor(machine.name)
     try {

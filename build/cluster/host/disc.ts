@@ -1,16 +1,42 @@
+import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Login } from '../logins.ts'
-import { installed } from '../settings.ts'
+import { installed, type Settings } from '../settings.ts'
 import { answering } from '../survey.ts'
 import { commonVersion } from '../versions.ts'
 import { whyNotHere } from './builders.ts'
 import { builderFor } from './grow.ts'
 import { firstSurvey, needAnswer } from './machines.ts'
 import { pull } from './mirror.ts'
-import type { Session } from './session.ts'
+import { buildMistakes } from './recipes.ts'
+import { refuse, type Session } from './session.ts'
 import { needServer } from './update.ts'
+
+type DiscWish = Parameters<typeof makeDisc>[1]
+
+/** `discLines` says what `makeDisc` would do, and changes nothing. @throws UserError if it could not */
+export async function discLines({ folder }: Session, wish: DiscWish): Promise<string[]> {
+  if (whyNotHere() !== undefined) throw new UserError(`a disc is built on Linux only, and ${whyNotHere()}`)
+  const settings = settingsFor(folder, wish)
+  refuse(await buildMistakes(folder, settings))
+  const disc = `This builds a disc of the cluster's release in ${wish.out}. No machine changes.`
+  if (installed(settings).length > 0) return [disc]
+  return [`This writes ${folder.shown('')}, and signs a release of the variant ${settings.variant}.`, disc]
+}
+
+/** `settingsFor` returns the settings that the disc is built from. Only a cluster without machines can choose them. */
+function settingsFor({ settings, isNew }: Session['folder'], wish: DiscWish): Settings {
+  const own = settings.architecture ?? DEFAULT_ARCH
+  const { arch = own } = wish
+  if (installed(settings).length > 0) {
+    if (arch !== own) throw new UserError(`--arch is for a new cluster, and this one is ${own}`)
+    return settings
+  }
+  const variant = wish.variant ?? (isNew && ARCHITECTURES[arch].hasBios ? 'metal' : settings.variant)
+  return { ...settings, architecture: arch === DEFAULT_ARCH ? undefined : arch, variant }
+}
 
 /** `makeDisc` writes the cluster's release as a disc on which these keys may log in. It returns the file's path. */
 export async function makeDisc(
@@ -26,21 +52,12 @@ export async function makeDisc(
 ): Promise<string> {
   const { logins, out, isQuick, isLocked } = wish
   const { folder, releases } = session
-  if (whyNotHere() !== undefined) throw new UserError(`a disc is built on Linux only, and ${whyNotHere()}`)
+  for (const line of await discLines(session, wish)) session.progress.note(line)
   const builder = builderFor(session, [])
-  const own = folder.settings.architecture ?? DEFAULT_ARCH
-  const { arch = own } = wish
-  if (arch !== own && installed(folder.settings).length > 0)
-    throw new UserError(`--arch is for a new cluster, and this one is ${own}`)
+  await mkdir(out, { recursive: true })
   let version: string
   if (installed(folder.settings).length === 0) {
-    const isMetal = folder.isNew && ARCHITECTURES[arch].hasBios
-    const variant = wish.variant ?? (isMetal ? 'metal' : folder.settings.variant)
-    await folder.setSettings({
-      ...folder.settings,
-      architecture: arch === DEFAULT_ARCH ? undefined : arch,
-      variant,
-    })
+    await folder.setSettings(settingsFor(folder, wish))
     if (folder.logins.length === 0) await folder.setLogins(logins)
     version = await releases.make(builder, { isQuick, packages: { isLocked } })
     await releases.offer()

@@ -14,7 +14,7 @@ import { stepFor } from './members.ts'
 import { pull } from './mirror.ts'
 import { type Prepared, prepare, type Wishes } from './prepare.ts'
 import { updateServerOf } from './serve.ts'
-import { confirm, type Session } from './session.ts'
+import { confirm, confirmAtTerminal, type Session } from './session.ts'
 import { found, join } from './start.ts'
 import { takeOver } from './takeover.ts'
 
@@ -28,6 +28,10 @@ export interface GrowOptions extends Wishes {
   wayBackMinutes: number
   /** Reasons against what follows the command, which are told with the others. */
   refusals: () => Promise<string[]>
+  /** The plan's lines about what follows the command. */
+  sequel?: readonly string[]
+  /** Skips the question of a plan that erases nothing. */
+  isSure?: boolean
 }
 
 /** `grow` makes the servers machines of the cluster, which it starts if it is new. @throws UserError */
@@ -38,11 +42,15 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
     ...(await options.refusals()),
   ])
   const { targets, settings, logins, cluster } = prepared
-  if (isFinished(session, prepared))
-    return print(`The cluster has ${targets.map(({ machine }) => machine.name).join(', ')} already.`)
-  for (const line of planLines(targets, settings, logins)) print(line)
-  if (options.isDryRun) return
-  await ask(session, prepared, options.erase)
+  const { sequel = [] } = options
+  const isDone = isFinished(session, prepared)
+  const plan = isDone
+    ? [`The cluster has ${targets.map(({ machine }) => machine.name).join(', ')} already.`]
+    : planLines(targets, settings, logins)
+  for (const line of [...plan, ...sequel]) print(line)
+  if (options.isDryRun || (isDone && sequel.length === 0)) return
+  await ask(session, prepared, options)
+  if (isDone) return
 
   const install = async (): Promise<void> => {
     await remember(session, prepared)
@@ -88,8 +96,14 @@ function isFinished(session: Session, { targets, cluster }: Prepared): boolean {
   return targets.every(({ machine }) => isDone(machine.name)) && stepFor(session, cluster).kind === 'done'
 }
 
-async function ask(session: Session, { targets }: Prepared, words: readonly string[]): Promise<void> {
+async function ask(
+  session: Session,
+  { targets }: Prepared,
+  { erase: words, isSure }: GrowOptions,
+): Promise<void> {
   const erased = targets.filter(({ erased }) => erased.length > 0).map(({ machine }) => machine)
+  // A command with --erase that is typed again asks as little as it did the first time.
+  if (erased.length === 0) return await confirmAtTerminal(session, isSure || words.length > 0)
   const unnamed = erased.filter(
     one => !words.some(word => meansServer(word, one, one.address, one.second, one.endpoint)),
   )

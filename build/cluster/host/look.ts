@@ -43,7 +43,7 @@ export async function lookAtAll(
   }
   const refusals = named.flatMap(({ name, ssh }) => {
     const result = results.get(name)
-    const hint = result instanceof Unreachable && !/sudo/.test(result.reason) ? `; try \`ssh ${ssh}\`` : ''
+    const hint = result instanceof Unreachable && result.kind !== 'sudo' ? `; try \`ssh ${ssh}\`` : ''
     return result instanceof Unreachable ? `${name} (${ssh}): ${result.reason.replace(/\.$/, '')}${hint}` : []
   })
   return {
@@ -76,7 +76,8 @@ async function lookAt(
     if (!(result instanceof Unreachable)) await result.shell.hangUp()
     if (!isTold) session.progress.note(`${name} is restarting or installing; waiting for it.`)
     isTold = true
-    return { why: result instanceof Unreachable ? result.reason : 'it is still shutting down or installing' }
+    if (result instanceof Unreachable) return { why: result.reason }
+    return { why: 'it is still shutting down or installing', isWorking: true }
   }
   const asUser = async () => {
     try {

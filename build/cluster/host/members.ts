@@ -1,13 +1,14 @@
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { describeStep, nextStep, type Step } from '../etcd.ts'
-import { membershipScript, settingsScript } from '../scripts/members.ts'
+import { DATA_SIZE, membershipScript, settingsScript } from '../scripts/members.ts'
 import { installed, type Machine } from '../settings.ts'
 import { nodesOf, type Surveyed, speakerOf } from '../survey.ts'
 import { survey } from './machines.ts'
-import { type Look, type Session, until } from './session.ts'
+import { type Look, type Session, until, watchProgress } from './session.ts'
+import { ifUnreachable } from './ssh.ts'
 
-/** A learner copies all data within this time. */
+/** A step may be refused for so long, unless a learner is copying data meanwhile. */
 const STEP_MS_MAX = 600_000
 /** Three members come and one goes, and each change is told to every machine. */
 const STEPS_PER_MACHINE_MAX = 12
@@ -49,9 +50,15 @@ export async function settleMembers(session: Session, leaving?: string): Promise
     const refusal = printable(
       await shell.run(step.kind === 'set' ? settingsScript(step) : membershipScript(step)),
     ).trim()
-    if (refusal !== '') return { why: `${describeStep(step)}: ${refusal}` }
+    if (refusal !== '') return { why: `${describeStep(step)}: ${refusal}`, isWorking: await isCopying(step) }
     if (step.kind !== 'set' || step.restarts) session.progress.note(`etcd: ${describeStep(step)}`)
     return { value: step }
+  }
+  const isNew = watchProgress()
+  const isCopying = async (step: Step) => {
+    if (step.kind !== 'promote') return false
+    const learner = await session.reach.machine(machines.find(({ name }) => name === step.name)!)
+    return isNew(await learner.run(DATA_SIZE).catch(ifUnreachable('')))
   }
   const leavingOf = (step: Step) => (step.kind === 'remove' ? step.name : leaving)
   const late = (why: string) =>

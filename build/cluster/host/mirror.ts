@@ -128,7 +128,7 @@ head -c ${info.size} "/run/orlop/dev/root-$(sed -E 's/.*orlop.slot=(.).*/\\1/' /
 [ "$(sha256sum < .root.img.part)" = ${`${hash}  -`} ] || exit 0
 sync .root.img.part
 mv .root.img.part root.img`
-  await (await reach.machine(server)).run(script('copying its own system', copy))
+  await (await reach.machine(server)).run(script('copying its own system', copy), { timeoutMs: Infinity })
 }
 
 /** `hasChannel` tells whether a machine has releases to serve. */

@@ -27,8 +27,8 @@ const FLEET_RUNS = script(
 )
 const FLEETCTL = ['--disable-warning=ExperimentalWarning', programFile('fleetctl')]
 const BUSY: readonly Phase[] = ['preparing', 'rolling', 'watching', 'returning', 'removing']
-/** A service gets ten minutes to pass, and an app has several. */
-const ROLLOUT_MS_MAX = 3_600_000
+/** The cluster judges its roll-outs, and a migration may take hours. So the wait has no bound while it says that one runs. */
+const ROLLOUT_MS_MAX = Infinity
 /** RFC 6761 reserves these names, so none can point to a cluster. */
 const RESERVED = /(^|\.)(test|example(\.(com|net|org))?|invalid|localhost)$/
 

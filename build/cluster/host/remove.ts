@@ -14,7 +14,7 @@ import { replaceKeys, settleBuilder } from './equip.ts'
 import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
 import { settleMembers, stepFor } from './members.ts'
 import { stock } from './serve.ts'
-import { confirm, refuse, type Session, shown } from './session.ts'
+import { confirm, confirmAtTerminal, refuse, type Session, shown } from './session.ts'
 import { ifUnreachable } from './ssh.ts'
 import { prepareUpdateServer } from './start.ts'
 
@@ -25,8 +25,8 @@ export interface RemoveOptions {
   losesData: boolean
 }
 
-/** fleetctl waits for 20 minutes. */
-const DRAIN_MS_MAX = 1_500_000
+/** A service stops within its own grace period, however long that is, and prints nothing meanwhile. */
+const UNTIL_STOPPED = { timeoutMs: Infinity }
 
 /** `machineNamed` finds a machine of the folder. @throws UserError */
 export function machineNamed({ folder }: Session, name: string): Machine {
@@ -46,13 +46,19 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   let cluster = await firstSurvey(session)
   needDescent(session, cluster)
   // A command that was killed may have left the only other machine a learner, through which nothing can be done.
-  if (!options.isDryRun && cluster.length === 2 && isLearning(cluster))
+  if (cluster.length === 2 && isLearning(cluster)) {
+    print(`etcd first ends a change of its members that was cut off. The plan for ${name} follows then.`)
+    if (options.isDryRun) return
+    if (!options.isSure) await confirm(session, 'yes', 'add --yes')
     cluster = await shown(session, "Checking etcd's members", () => settleMembers(session))
+  }
   const staying = cluster.filter(one => one.machine !== machine)
   const settings = settingsWithout(folder.settings, machine, staying)
   if (machine.machineId === undefined) {
     print(`${name} was never installed, so only the folder changes.`)
-    return options.isDryRun ? undefined : await forget(session, machine, settings)
+    if (options.isDryRun) return
+    await confirmAtTerminal(session, options.isSure)
+    return await forget(session, machine, settings)
   }
   if (staying.length === 0)
     throw new UserError(
@@ -64,12 +70,7 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   if (speaker === undefined) return refuse([NO_MAJORITY])
   const step = stepFor(session, cluster, name)
   const moves = settings.updateServer !== folder.settings.updateServer
-  const listing =
-    jsonOf<AppsBody>(
-      await (await session.reach.machine(speaker.machine))
-        .run(APPS)
-        .catch(error => (options.losesData ? '' : Promise.reject(error))),
-    ) ?? {}
+  const listing = await listApps(session, speaker.machine, options)
   refuse([
     ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),
     ...(options.losesData ? [] : whyHome(listing, machine, speaker.machine)),
@@ -93,8 +94,29 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   if (options.isDryRun) return
   if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
   if (builderOf(folder.settings) === name) await session.releases.needRootKey()
-  await withLock(session, cluster, () => takeOut(session, machine, settings, speaker.machine), machine)
+  const work = async () => {
+    // The question and the lock may have taken long. What has changed meanwhile was not in the plan.
+    const now = await survey(session)
+    needDescent(session, now)
+    const isBack = !answers && answering(now).some(one => one.machine === machine)
+    if (isBack) refuse([`${name} answers again, and would be reset; type the command again to see that plan`])
+    if (!options.losesData)
+      refuse(whyHome(await listApps(session, speaker.machine, options), machine, speaker.machine))
+    await takeOut(session, now, machine, settings, speaker.machine)
+  }
+  await withLock(session, cluster, work, machine)
   print(`${name} is removed. Commit ${folder.shown('')} to git.`)
+}
+
+async function listApps(
+  { reach }: Session,
+  other: Machine,
+  { losesData }: RemoveOptions,
+): Promise<Partial<AppsBody>> {
+  const shell = await reach.machine(other)
+  return (
+    jsonOf<AppsBody>(await shell.run(APPS).catch(error => (losesData ? '' : Promise.reject(error)))) ?? {}
+  )
 }
 
 function moveLine(before: Settings, { builder, updateServer }: Settings): string {
@@ -170,14 +192,13 @@ function pointsLine({ backups }: Partial<AppsBody>, { name, machineId }: Machine
 /** Each step may be repeated. The folder changes last, so that the command can be typed again. */
 async function takeOut(
   session: Session,
+  cluster: readonly Surveyed[],
   machine: Machine,
   settings: Settings,
   other: Machine,
 ): Promise<void> {
   const { folder, reach, progress } = session
   const { name } = machine
-  const cluster = await survey(session)
-  needDescent(session, cluster)
   const answers = answering(cluster).some(one => one.machine === machine)
   const [own, staying] = [await reach.machine(machine), await reach.machine(other)]
   const server = settings.machines.find(one => one.name === settings.updateServer)!
@@ -204,10 +225,10 @@ async function takeOut(
   if (answers) {
     await attempt(
       `${name}: draining`,
-      () => staying.run(drainScript(machine), { timeoutMs: DRAIN_MS_MAX }),
+      () => staying.run(drainScript(machine), UNTIL_STOPPED),
       'Its units start elsewhere when it stops.',
     )
-    await shown(session, `${name}: stopping its work`, () => own.run(STOP_WORK))
+    await shown(session, `${name}: stopping its work`, () => own.run(STOP_WORK, UNTIL_STOPPED))
   }
   const settled = await shown(session, `Taking ${name} out of etcd`, () => settleMembers(session, name))
   await shown(session, `Shutting ${name} out of the mesh`, () => staying.run(shutOutScript(machine)))

@@ -66,20 +66,32 @@ export async function shown<T>(
   }
 }
 
-/** `Look` is the result of one look at something that is awaited: it has come, or why not. */
-export type Look<T> = { value: T } | { why: string }
+/** `Look` is the result of one look at something that is awaited: it has come, or why not. `isWorking` says that it has made progress. */
+export type Look<T> = { value: T } | { why: string; isWorking?: boolean }
 
-/** `until` looks again and again. @throws the error of `late`, which gets the last reason */
+/** `watchProgress` returns a function that tells whether a state is new. Work that goes round in circles makes none. */
+export function watchProgress(): (state: string) => boolean {
+  const seen = new Set<string>()
+  return state => seen.size < seen.add(state).size
+}
+
+/**
+ * `until` looks again and again.
+ *
+ * @param limitMs counts from the last look that has seen progress
+ * @throws the error of `late`, which gets the last reason
+ */
 export async function until<T>(
   { signal, pauseMs }: Pick<Session, 'signal' | 'pauseMs'>,
   limitMs: number,
   look: () => Promise<Look<T>>,
   late: (why: string) => Error,
 ): Promise<T> {
-  for (const endAt = performance.now() + limitMs; ; ) {
+  for (let endAt = performance.now() + limitMs; ; ) {
     const beganAt = performance.now()
     const result = await look()
     if ('value' in result) return result.value
+    if (result.isWorking) endAt = performance.now() + limitMs
     if (performance.now() > endAt) throw late(result.why)
     // A slow look shows a busy machine, which the looks must not keep from its work.
     await pause(Math.min(pauseMs + performance.now() - beganAt, PAUSES_MAX * pauseMs), undefined, { signal })
@@ -87,8 +99,17 @@ export async function until<T>(
 }
 
 /** `confirm` has the user type a phrase. @param instead is the advice for a command without a terminal */
-export async function confirm({ asker }: Session, phrase: string, instead: string): Promise<void> {
+export async function confirm(
+  { asker }: Pick<Session, 'asker'>,
+  phrase: string,
+  instead: string,
+): Promise<void> {
   if (asker === undefined) throw new UserError('nothing was changed: there is no terminal to ask at', instead)
   if ((await asker.line(`Type "${phrase}" to go on: `)).trim() !== phrase)
     throw new UserError('nothing was changed')
+}
+
+/** `confirmAtTerminal` is for a change that scripts make without a flag: only a person is asked. */
+export async function confirmAtTerminal(session: Session, isSure = false): Promise<void> {
+  if (!isSure && session.asker !== undefined) await confirm(session, 'yes', 'add --yes')
 }

@@ -17,6 +17,7 @@ import {
   remoteCommand,
   type Sudo,
 } from '../ssh-arguments.ts'
+import { Stall } from './stall.ts'
 
 export interface RunOptions {
   /** The script's input. */
@@ -25,7 +26,10 @@ export interface RunOptions {
   output?: (bytes: Buffer) => Promise<void> | void
   /** Receives each line of the script's errors. */
   onLine?: (line: string) => void
-  /** `Infinity` for a script that ends with its input. */
+  /**
+   * The time for which the script may take no input and print nothing. `Infinity` is for work that cannot show its
+   * progress: ssh's keep-alive then bounds the wait for a dead server, and the user ends any other.
+   */
   timeoutMs?: number
   /** Runs it as the user who logs in, and not as root. */
   isUnprivileged?: boolean
@@ -41,22 +45,34 @@ export interface Shell {
   hangUp(): Promise<void>
 }
 
+/** `sudo` and `login` are refusals of a server that has answered. */
+type Obstacle = 'connection' | 'login' | 'sudo'
+
 /** `Unreachable` says that there was no login, or that the connection broke. */
 export class Unreachable extends UserError {
   readonly reason: string
+  readonly kind: Obstacle
 
-  constructor(name: string, reason: string) {
+  /** @param kind may be left out only if the reason is the last line of ssh or sudo */
+  constructor(name: string, reason: string, kind: Obstacle = obstacleIn(reason)) {
     super(`${name} is unreachable: ${reason}`)
     this.reason = reason
+    this.kind = kind
   }
 
   /** The server has answered, and trying again does not help. */
   get isRefused(): boolean {
-    return /Permission denied|Host key verification failed|Too many authentication|sudo/.test(this.reason)
+    return this.kind !== 'connection'
   }
 }
 
-const RUN_MS_MAX = 600_000
+/** ssh has one exit status for all failures, so only its words tell them apart. */
+function obstacleIn(line: string): Obstacle {
+  if (/Permission denied|Host key verification failed|Too many authentication/.test(line)) return 'login'
+  return /sudo/.test(line) ? 'sudo' : 'connection'
+}
+
+const SILENCE_MS_MAX = 600_000
 const OUTPUT_BYTES_MAX = 16 << 20
 const LINE_LENGTH_MAX = 400
 const SSH_FAILED = 255
@@ -83,15 +99,16 @@ export class SshShell implements Shell {
 
   async run(script: Script, options: RunOptions = {}): Promise<string> {
     this.#signal.throwIfAborted()
-    const { timeoutMs = RUN_MS_MAX } = options
+    const { timeoutMs = SILENCE_MS_MAX } = options
     const sudo: Sudo = options.isUnprivileged ? { kind: 'none' } : this.sudo
-    const late = Number.isFinite(timeoutMs) ? AbortSignal.timeout(timeoutMs) : new AbortController().signal
+    using stall = new Stall(timeoutMs)
     const words = [...this.#arguments(options.mayAsk === true), remoteCommand(sudo)]
-    const child = spawn('ssh', words, { signal: AbortSignal.any([this.#signal, late]) })
+    const child = spawn('ssh', words, { signal: AbortSignal.any([this.#signal, stall.signal]) })
     const ended = new Promise<number | Error>(resolve => {
       child.on('error', resolve).on('close', status => resolve(status ?? SSH_FAILED))
     })
     let last = ''
+    child.stderr.on('data', stall.putOff)
     createInterface({ input: child.stderr }).on('line', line => {
       last = printable(line).trim().slice(0, LINE_LENGTH_MAX) || last
       options.onLine?.(printable(line))
@@ -101,14 +118,17 @@ export class SshShell implements Shell {
     const input = async function* () {
       yield inputOf(script, sudo)
       try {
-        yield* options.input ?? []
+        for await (const piece of options.input ?? []) {
+          yield piece
+          stall.putOff()
+        }
       } catch (error) {
         unread = error
         child.kill()
       }
     }
     pipeline(input, child.stdin).catch(() => undefined)
-    const text = await readOutput(child.stdout, options.output).catch((error: unknown) => {
+    const text = await readOutput(child.stdout, options.output, stall.putOff).catch((error: unknown) => {
       child.kill()
       throw error instanceof RangeError
         ? new UserError(`${this.#name}: ${script.name}: ${error.message}`)
@@ -118,10 +138,13 @@ export class SshShell implements Shell {
     this.#signal.throwIfAborted()
     if (unread !== undefined) throw unread
     if (errorCode(status) === 'ENOENT') throw new UserError('ssh is missing', "install OpenSSH's client")
-    if (late.aborted) throw new Unreachable(this.#name, `${script.name} did not end in ${timeoutMs / 1000} s`)
+    if (stall.signal.aborted)
+      throw new Unreachable(this.#name, `${script.name} ${stall.describe()}`, 'connection')
     if (status instanceof Error) throw status
     if (status === SSH_FAILED || text === undefined)
-      throw new Unreachable(this.#name, last || 'the connection was closed')
+      throw last === ''
+        ? new Unreachable(this.#name, 'the connection was closed', 'connection')
+        : new Unreachable(this.#name, last)
     if (status !== 0)
       throw new UserError(`${this.#name}: ${script.name} failed: ${last || `status ${status}`}`)
     return text
@@ -147,11 +170,13 @@ export class SshShell implements Shell {
 async function readOutput(
   stream: AsyncIterable<Buffer>,
   output: RunOptions['output'],
+  onProgress: () => void,
 ): Promise<string | undefined> {
   let greeting: Buffer | undefined = Buffer.alloc(0)
   const pieces: Buffer[] = []
   let size = 0
   for await (let piece of stream) {
+    onProgress()
     if (greeting !== undefined) {
       const all: Buffer = Buffer.concat([greeting.subarray(-BEGINNING.length), piece])
       const at = all.indexOf(BEGINNING)

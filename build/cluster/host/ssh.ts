@@ -83,7 +83,7 @@ export class Ssh implements Reach {
     shell.sudo = { kind: 'free' }
     if (who.endsWith('free')) return shell
     if (!/password|authentication/.test(who))
-      throw new Unreachable(name, 'the user is not root, and has no sudo')
+      throw new Unreachable(name, 'the user is not root, and has no sudo', 'sudo')
     for (const isAsked of mayAsk ? [false, true] : [false]) {
       if (isAsked) this.#password = await asker!.secret(`Password for sudo on ${destination}: `)
       if (this.#password === undefined) continue
@@ -94,6 +94,7 @@ export class Ssh implements Reach {
     throw new Unreachable(
       name,
       this.#password === undefined ? `sudo wants a password; ${hint}` : 'sudo refuses the password',
+      'sudo',
     )
   }
 

@@ -13,7 +13,7 @@ import { configure, pendingOf } from './configure.ts'
 import { NO_MAJORITY, survey } from './machines.ts'
 import { settleMembers } from './members.ts'
 import { stock, updateServerOf } from './serve.ts'
-import { type Look, type Session, shown, sideBySide, until } from './session.ts'
+import { type Look, type Session, shown, sideBySide, until, watchProgress } from './session.ts'
 
 const ETCD_MS_MAX = 300_000
 const READY_MS_MAX = 900_000
@@ -106,9 +106,10 @@ export async function prepareUpdateServer(session: Session, cluster: readonly Su
 
 async function untilReady(session: Session, machine: Machine): Promise<void> {
   const shell = await session.reach.machine(machine)
+  const isNew = watchProgress()
   const look = async (): Promise<Look<undefined>> => {
     const why = printable(await shell.run(lackScript(session.folder.settings.extensions))).trim()
-    return why === '' ? { value: undefined } : { why }
+    return why === '' ? { value: undefined } : { why, isWorking: isNew(why) }
   }
   const late = (unit: string) =>
     new UserError(

@@ -48,9 +48,6 @@ export interface Takeover {
   members: readonly Machine[]
 }
 
-/** A slow disk takes minutes for the image's 400 MB. */
-const INSTALL_MS_MAX = 1_800_000
-
 /** `takeOver` brings servers from any stage to Orlop on their disks, and records their machine ids. */
 export async function takeOver(
   session: Session,
@@ -208,8 +205,9 @@ async function provePairs(
 
 async function erase(session: Session, { machine }: Target, job: Job): Promise<void> {
   const shell = await session.reach.machine(machine)
+  // The old system is gone by now, so giving up on a slow disk would help nobody.
   await shown(session, `${machine.name}: installing on ${job.disks[0]}`, () =>
-    shell.run(eraseScript(job, session.folder.settings.id), { timeoutMs: INSTALL_MS_MAX }),
+    shell.run(eraseScript(job, session.folder.settings.id), { timeoutMs: Infinity }),
   )
 }
 

@@ -14,8 +14,8 @@ export interface Cargo {
   here: readonly string[]
 }
 
-/** An initrd takes this long at 0.5 Mbit/s. */
-const COPY_MS_MAX = 2 * 3_600_000
+/** A copy takes as long as it needs. ssh buffers 2 MiB, which take half of this time at 20 kbit/s. */
+const SILENCE_MS_MAX = 1_800_000
 const READ_BYTES = 1 << 20
 
 type Way = Pick<RunOptions, 'isUnprivileged'>
@@ -57,7 +57,7 @@ mv ${part} ${there}`
       await shell.run(script(`sending ${basename(there)}`, receive), {
         ...way,
         input: input(),
-        timeoutMs: COPY_MS_MAX,
+        timeoutMs: SILENCE_MS_MAX,
       })
     }
   } finally {
@@ -93,7 +93,7 @@ export async function fetch(
         await shell.run(script(`fetching ${basename(there)}`, sh`cat ${there}`), {
           ...way,
           output,
-          timeoutMs: COPY_MS_MAX,
+          timeoutMs: SILENCE_MS_MAX,
         })
         if (left > 0) throw changed
       })

@@ -1,24 +1,27 @@
 import { UserError } from '#lib/errors.ts'
 import { decodeReport } from '#lib/fixes/codec.ts'
 import { printable } from '#lib/printable.ts'
-import { compareVersions } from '../../../update-engine/release/version.ts'
 import type { Group, ReleaseList } from '../../../update-engine/server/api.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import { needRehearsal } from '../../refresh/host/rehearse.ts'
+import { FAILURE } from '../builder/job.ts'
 import { jsonOf, linesOf, script, sh } from '../script.ts'
 import { RUN } from '../scripts/builder.ts'
 import { RESTART_WITH_LOCK, requestScript, TAKE_UPDATE } from '../scripts/updates.ts'
 import type { Machine } from '../settings.ts'
 import { answering, type Surveyed } from '../survey.ts'
+import { type Offer, rolloutTarget, updateLines, windowWords } from '../update-plan.ts'
 import { commonVersion, reportedVersion, spentVersions } from '../versions.ts'
 import { type Builder, whyNotHere } from './builders.ts'
-import { losesKeys, settleBuilder } from './equip.ts'
+import { builderLines, losesKeys, settleBuilder } from './equip.ts'
 import { builderFor } from './grow.ts'
 import { firstSurvey, needAnswer, needDescent, survey, withLock } from './machines.ts'
 import { pull, push } from './mirror.ts'
+import { buildMistakes } from './recipes.ts'
 import { CHANNEL } from './releases.ts'
 import { updateServerOf } from './serve.ts'
-import { type Look, type Session, shown, until } from './session.ts'
+import { confirmAtTerminal, type Look, refuse, type Session, shown, until, watchProgress } from './session.ts'
+import { Unreachable } from './shell.ts'
 import { ifUnreachable } from './ssh.ts'
 import { prepareUpdateServer } from './start.ts'
 
@@ -31,12 +34,15 @@ export interface UpdateOptions {
   /** Takes the packages that came with Orlop, and asks no mirror for newer ones. */
   isLocked?: boolean
   skipsRehearsal?: boolean
+  isDryRun?: boolean
+  /** Asks nothing at a terminal. */
+  isSure?: boolean
 }
 
-/** The unit ends a run after eight hours. */
+/** These bound the time without progress. The builder itself ends a step that is silent for eight hours. */
 const RUN_MS_MAX = 9 * 3_600_000
 const DOWNLOAD_MS_MAX = 3_600_000
-/** A drain takes 15 minutes at most, a version that fails 30, and the apps get 20. */
+/** After the drain, a version that fails takes 30 minutes, and the apps get 20. */
 const RESTART_MS_MAX = 65 * 60_000
 const ROOM = script(
   'looking for room',
@@ -54,19 +60,37 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   if (losesKeys(cluster, folder.settings))
     throw new UserError('cluster.yml has removed or moved the builder', 'run `orlop cluster apply` first')
   if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
+  // A roll-back builds nothing, and must not wait for a mended folder.
+  if (!options.goesBack) refuse(await buildMistakes(folder, folder.settings))
+  const offer = await readOffer(session, server).catch((error: unknown) => {
+    // A command that was cut off may have left the update server without its token, which it gets below.
+    if (!(error instanceof UserError) || error instanceof Unreachable) throw error
+    return undefined
+  })
+  for (const line of updateLines(folder.settings, cluster, offer, options)) print(line)
+  if (!isHere && !options.goesBack) for (const line of await builderLines(session, cluster)) print(line)
+  if (options.isDryRun) return
+  await confirmAtTerminal(session, options.isSure)
   if (isHere) await releases.unlock()
   const version = await withLock(session, cluster, async () => {
+    // A colleague's command may have ended meanwhile, and the builder must not get an older folder.
+    needDescent(
+      session,
+      await survey(
+        session,
+        answering(cluster).map(({ machine }) => machine),
+      ),
+    )
     await prepareUpdateServer(session, cluster)
     if (isHere) await releaseHere(session, cluster, server, options)
     else if (!options.goesBack) await releaseThere(session, cluster, server, options)
     const running = answering(cluster).map(({ seen }) => seen.version)
-    return await rollOut(session, server, options.goesBack, running)
+    return await rollOut(session, server, { goesBack: options.goesBack, shown: offer }, running)
   })
   const behind = cluster.filter(({ seen }) => seen?.version !== version)
   if (behind.length === 0) return print(`All machines run ${version}, which is up to date.`)
   if (!options.isNow) {
-    const { window } = folder.settings
-    const when = window === 'any' ? '' : ` from ${window.replace('-', ' to ')} UTC`
+    const when = windowWords(folder.settings)
     return print(
       `Machines take ${version} by themselves, and restart one at a time${when}. \`orlop cluster status\` follows that.`,
     )
@@ -152,7 +176,7 @@ async function releaseThere(
   let last = ''
   const onLine = (line: string) => {
     last = printable(line)
-    if (!line.startsWith('error: ')) session.progress.note(`${name}: ${last}`)
+    if (!line.startsWith(FAILURE)) session.progress.note(`${name}: ${last}`)
   }
   const shell = await session.reach.machine(server)
   const text = await shown(session, `${name}: building`, () =>
@@ -163,48 +187,48 @@ async function releaseThere(
   const isDone = report?.failure === undefined && report?.memory?.stamp === seen?.order?.stamp
   if (!isDone)
     throw new UserError(
-      `${name}: ${report?.failure?.why ?? (last.replace('error: ', '') || 'the builder has not run')}`,
+      `${name}: ${report?.failure?.why ?? (last.replace(FAILURE, '') || 'the builder has not run')}`,
       `see \`orlop cluster ssh ${name} journalctl -u orlop-builder\``,
     )
+}
+
+async function ask<T extends object>(
+  { reach }: Session,
+  server: Machine,
+  ...call: [method: string, path: string, body?: object]
+): Promise<Partial<T>> {
+  const shell = await reach.machine(server)
+  const text = await shell.run(requestScript('asking the update server', server, ...call))
+  const answer = jsonOf<T & { error: string }>(text)
+  if (answer === undefined || answer.error !== undefined)
+    throw new UserError(`the update server refuses: ${printable(answer?.error ?? text)}`)
+  return answer
+}
+
+async function readOffer(session: Session, server: Machine): Promise<Offer> {
+  const { rollout } = await ask<Group>(session, server, 'GET', `groups/${CHANNEL}`)
+  const { releases = [] } = await ask<ReleaseList>(session, server, 'GET', `releases?group=${CHANNEL}`)
+  return { rollout, versions: releases.map(({ version }) => reportedVersion(version)) }
 }
 
 /** `rollOut` sets the newest version in the update server, or the one before. It returns that version. */
 async function rollOut(
   session: Session,
   server: Machine,
-  goesBack: boolean,
+  { goesBack, shown }: { goesBack: boolean; shown: Offer | undefined },
   running: readonly string[],
 ): Promise<string> {
-  const shell = await session.reach.machine(server)
-  const ask = async <T extends object>(method: string, path: string, body?: object) => {
-    const text = await shell.run(requestScript('asking the update server', server, method, path, body))
-    const answer = jsonOf<T & { error: string }>(text)
-    if (answer === undefined || answer.error !== undefined)
-      throw new UserError(`the update server refuses: ${printable(answer?.error ?? text)}`)
-    return answer
+  const { version, isSet } = rolloutTarget(await readOffer(session, server), running, goesBack)
+  // The builder may have begun another roll-out while the user read the plan.
+  if (goesBack && shown !== undefined && version !== rolloutTarget(shown, running, goesBack).version)
+    refuse([`the roll-out has changed, and the machines would go back to ${version}; type the command again`])
+  const body = {
+    action: goesBack ? 'back' : 'target',
+    version,
+    why: `orlop cluster update, by ${session.by}`,
   }
-  const { rollout } = await ask<Group>('GET', `groups/${CHANNEL}`)
-  const { releases = [] } = await ask<ReleaseList>('GET', `releases?group=${CHANNEL}`)
-  const versions = releases.map(({ version }) => reportedVersion(version))
-  const set = (action: string, version: string) =>
-    ask('POST', `groups/${CHANNEL}/rollout`, {
-      action,
-      version,
-      why: `orlop cluster update, by ${session.by}`,
-    })
-  if (!goesBack) {
-    const [version] = versions
-    if (version === undefined) throw new UserError('the update server has no release')
-    const isSet = rollout === undefined ? running.every(one => one === version) : rollout.version === version
-    if (!isSet) await set('target', version)
-    return version
-  }
-  if (rollout?.isBack) return rollout.version
-  const current = rollout?.version ?? commonVersion(running)!
-  const before = rollout?.before ?? versions.find(version => compareVersions(version, current) < 0)
-  if (before === undefined) throw new UserError('there is no release before this one')
-  await set('back', before)
-  return before
+  if (!isSet) await ask(session, server, 'POST', `groups/${CHANNEL}/rollout`, body)
+  return version
 }
 
 async function updateNow(session: Session, machine: Machine, version: string): Promise<void> {
@@ -220,16 +244,18 @@ async function updateNow(session: Session, machine: Machine, version: string): P
       `${name} has not taken ${version}`,
       `see \`orlop cluster ssh ${name} update_engine_client -status\``,
     )
+  const isNew = watchProgress()
   const look = async (): Promise<Look<string>> => {
     const [{ seen, trouble }] = (await survey(session, [machine])) as [Surveyed]
     if (seen === undefined) return { why: trouble }
     if (seen.bootId !== before?.bootId)
       return seen.etcd.hasMajority && !seen.lockHolders.includes(machine.machineId!)
         ? { value: seen.version }
-        : { why: 'it keeps the reboot lock' }
-    const why = await shell.run(RESTART_WITH_LOCK, { timeoutMs: RESTART_MS_MAX }).catch(ifUnreachable(''))
+        : { why: 'it keeps the reboot lock', isWorking: isNew(seen.bootId) }
+    // The drain takes as long as the apps need to stop, and prints nothing meanwhile.
+    const why = await shell.run(RESTART_WITH_LOCK, { timeoutMs: Infinity }).catch(ifUnreachable(''))
     await shell.hangUp()
-    return { why: printable(why).trim() }
+    return { why: printable(why).trim(), isWorking: isNew(why) }
   }
   const late = (why: string) =>
     new UserError(`${name} is not healthy with ${version}: ${why}`, 'see `orlop cluster status`')

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { lineProgress } from '../builder/host/progress.ts'
+import { FAILURE } from '../builder/job.ts'
 import { ORDER_FILE, type Order } from '../order.ts'
 import { withCache } from './host/cache.ts'
 import { type Outcome, runNight } from './host/night.ts'
@@ -28,7 +29,7 @@ try {
 } catch (error) {
   const line = describeFailure(error)
   if (line === undefined) throw error
-  progress.note(`error: ${line}`)
+  progress.note(`${FAILURE}${line}`)
   process.exitCode = STATUS.again
 }
 process.stderr.write('', () => process.exit())

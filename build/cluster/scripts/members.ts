@@ -87,6 +87,9 @@ export function membershipScript(step: Extract<Step, { kind: 'add' | 'promote' |
   )
 }
 
+/** The size grows while a learner copies the data. */
+export const DATA_SIZE: Script = script("measuring etcd's data", sh`du -sk ${DATA} 2> /dev/null || :`)
+
 export const SECRET: Script = script("asking for the mesh's secret", sh`meshctl secret`)
 export const ROTATE: Script = script("replacing the mesh's secret", sh`meshctl secret new > /dev/null`)
 export const APPS: Script = script(

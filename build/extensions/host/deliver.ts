@@ -8,7 +8,7 @@ import { probeOf, unmetNeed } from '../../../update-engine/extensions/needs.ts'
 import type { Ssh } from '../../vm/machine/host/ssh.ts'
 
 /** An emulated machine on a busy host takes minutes to copy, hash and merge several extensions. */
-const COMMAND_MS_MAX = 900_000
+const SILENCE_MS_MAX = 900_000
 
 export interface Guest {
   version: string
@@ -99,7 +99,7 @@ async function call(
   input?: string,
 ): Promise<{ stdout: string; stderr: string }> {
   const options = input === undefined ? {} : { input: createReadStream(input) }
-  const { code, stdout, stderr } = await ssh.exec(command, { ...options, timeoutMs: COMMAND_MS_MAX })
+  const { code, stdout, stderr } = await ssh.exec(command, { ...options, silenceMs: SILENCE_MS_MAX })
   if (code === 0) return { stdout, stderr }
   throw new UserError(
     stderr

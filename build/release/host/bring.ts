@@ -11,7 +11,7 @@ import { keysFolder } from './keyring.ts'
 const AGENT = 'update_engine'
 /** The agent's copy of the root document that it trusts, beside the one in the image. */
 const TRUSTED = '/var/lib/update_engine/root.json'
-const COPY_MS_MAX = 3_600_000
+const SILENCE_MS_MAX = 3_600_000
 
 interface BringContext {
   /** The repository, whose binary is copied. */
@@ -37,7 +37,7 @@ export async function bringAgent(
   const keyring = await openKeys(keysFolder())
   const agent = join(place, AGENT)
   const task = progress.begin('Copying update_engine, which this machine lacks')
-  await ssh.copyIn(binary.path, agent, { timeoutMs: COPY_MS_MAX })
+  await ssh.copyIn(binary.path, agent, { silenceMs: SILENCE_MS_MAX })
   const trusted = Buffer.from(keyring.newest.bytes).toString('base64')
   await ssh.output(
     `chmod 755 ${shellQuote(agent)} && sudo install -d -m 700 /var/lib/update_engine && echo ${trusted} | base64 -d | sudo tee ${TRUSTED} >/dev/null`,

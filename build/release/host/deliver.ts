@@ -30,7 +30,7 @@ interface Cargo {
   pieces?: Piece[]
 }
 
-const COPY_MS_MAX = 3_600_000
+const SILENCE_MS_MAX = 3_600_000
 const READ_BYTES = 1 << 20
 /** Each piece starts a process on the machine. */
 const PIECES_MAX = 64
@@ -54,7 +54,7 @@ export async function deliver(
   for (const one of cargo) {
     context.signal?.throwIfAborted()
     const input = Readable.from(contentOf(join(source, one.path), one, task))
-    await ssh.output(receiving(join(place, one.path), one), { input, timeoutMs: COPY_MS_MAX })
+    await ssh.output(receiving(join(place, one.path), one), { input, silenceMs: SILENCE_MS_MAX })
   }
   task.end(`${(total / 1e6).toFixed(1)} MB`)
 }

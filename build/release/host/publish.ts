@@ -58,17 +58,14 @@ export async function publishChannels(
   edit: ChannelEdit,
 ): Promise<Channel[]> {
   const survey = await Survey.take(publisher)
-  const names = name === undefined ? survey.names.filter(one => !survey.truth.invalid.has(one)) : [name]
+  const names = namesOf(survey, name)
   checkAsked(publisher, survey, name, edit)
   await checkClock(publisher, survey, edit.trustsClock)
   const signed = new Map<string, Channel>()
   // Another host may have copied its channels between this one's reading and writing, so the result is read again.
   for (let round = 0; ; round++) {
     const latest = round === 0 ? survey : await Survey.take(publisher)
-    const edits = new Map(round === 0 ? names.map(one => [one, edit]) : [])
-    for (const other of latest.names)
-      if (!edits.has(other) && latest.isOutdated(other, edit.revoke ?? []))
-        edits.set(other, { days: lifeOf(latest, other), trustsClock: edit.trustsClock })
+    const edits = editsOf(latest, round === 0 ? names : [], edit)
     if (edits.size === 0) break
     if (round > REPAIRS_MAX)
       throw new UserError(
@@ -84,6 +81,31 @@ export async function publishChannels(
     publisher.note?.(`channel ${other} was not checked for revoked versions: ${message}`)
   }
   return [...signed.values()]
+}
+
+/** `previewChannels` returns what `publishChannels` would make of each channel. It signs and writes nothing. */
+export async function previewChannels(
+  publisher: Publisher,
+  name: string | undefined,
+  edit: ChannelEdit,
+): Promise<{ before: Channel; channel: Channel }[]> {
+  const survey = await Survey.take(publisher)
+  checkAsked(publisher, survey, name, edit)
+  checkExpiry(survey.keyring, Date.now())
+  return planAll(survey, editsOf(survey, namesOf(survey, name), edit), Date.now())
+}
+
+function namesOf(survey: Survey, name: string | undefined): string[] {
+  return name === undefined ? survey.names.filter(one => !survey.truth.invalid.has(one)) : [name]
+}
+
+/** `editsOf` gives the edit to the named channels, and adds those that are outdated. */
+function editsOf(survey: Survey, names: readonly string[], edit: ChannelEdit): Map<string, ChannelEdit> {
+  const edits = new Map(names.map(one => [one, edit]))
+  for (const other of survey.names)
+    if (!edits.has(other) && survey.isOutdated(other, edit.revoke ?? []))
+      edits.set(other, { days: lifeOf(survey, other), trustsClock: edit.trustsClock })
+  return edits
 }
 
 /** Copies a release to the destination, if there is one, without offering it. */

@@ -57,17 +57,7 @@ export async function planRelease(publisher: Publisher, wish: ReleaseWish): Prom
   const existing = stored.find(({ release }) => release.version === version)
   if (existing !== undefined && wish.notes !== undefined && notes !== existing.release.notes)
     publisher.note?.(`the notes are ignored: release ${version} exists, and a version never changes`)
-  const newest = stored.at(-1)?.release.version
-  if (
-    existing === undefined &&
-    newest !== undefined &&
-    compareVersions(version, newest) < 0 &&
-    !wish.allowsOlder
-  )
-    throw new UserError(
-      `${version} is lower than ${newest}, which is released: no machine would take it`,
-      'raise --version, or add --allow-older if it is for machines that stay on an older line',
-    )
+  if (existing === undefined && !wish.allowsOlder) checkNewest(version, stored)
   const below = stored.filter(({ release }) => compareVersions(release.version, version) < 0)
   const lowest = Math.max(0, ...below.map(({ release }) => release.rollbackIndex))
   const rollbackIndex = existing?.release.rollbackIndex ?? wish.rollbackIndex ?? lowest
@@ -80,6 +70,16 @@ export async function planRelease(publisher: Publisher, wish: ReleaseWish): Prom
   // Patches are made from images, which only the local folder has.
   const earlier = survey.local.releases.filter(({ sha256 }) => below.some(one => one.sha256 === sha256))
   return { publisher, version, rollbackIndex, notes, existing, earlier, signers }
+}
+
+/** @throws UserError when a higher version is released already */
+export function checkNewest(version: string, stored: readonly StoredRelease[]): void {
+  const newest = stored.at(-1)?.release.version
+  if (newest !== undefined && compareVersions(version, newest) < 0)
+    throw new UserError(
+      `${version} is lower than ${newest}, which is released: no machine would take it`,
+      'raise --version, or add --allow-older if it is for machines that stay on an older line',
+    )
 }
 
 /** Puts what was built into the folder; the same system again changes nothing. @throws UserError */

@@ -3,7 +3,7 @@ import type { Publisher } from './publish.ts'
 import { Survey } from './survey.ts'
 
 /** The number of trial releases to keep. Each is as large as an image. */
-const TRIALS_KEPT = 3
+export const TRIALS_KEPT = 3
 
 /** Returns the old trial releases of the local folder that no other channel offers. */
 export async function unusedTrials(publisher: Publisher, name: string, newest: string): Promise<string[]> {

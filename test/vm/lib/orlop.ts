@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { Terminal } from '../../../build/vm/machine/host/terminal.ts'
 import { patience } from '../../lib/pace.ts'
+import { agreeing } from './agree.ts'
 import { ROOT } from './image.ts'
 
 const MAIN = join(ROOT, 'build/cli/main.ts')
@@ -29,12 +30,16 @@ export class Orlop {
 
   /** Types a command line. */
   open(...words: string[]): Terminal {
-    return Terminal.spawn({ file: process.execPath, args: [MAIN, ...words], env: this.#environment() })
+    return agreeing(
+      Terminal.spawn({ file: process.execPath, args: [MAIN, ...words], env: this.#environment() }),
+    )
   }
 
   /** Types a line of shell in the checkout. */
   shell(line: string): Terminal {
-    return Terminal.spawn({ file: '/bin/sh', args: ['-c', line], env: this.#environment() }, { cwd: ROOT })
+    return agreeing(
+      Terminal.spawn({ file: '/bin/sh', args: ['-c', line], env: this.#environment() }, { cwd: ROOT }),
+    )
   }
 
   /** `run` waits for a command to exit, with any status. */

@@ -3,6 +3,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { Terminal } from '../../../build/vm/machine/host/terminal.ts'
 import { findCompose } from '../../compat/lib/compose.ts'
+import { agreeing } from './agree.ts'
 import { openLaboratory, ROOT, testImage } from './image.ts'
 import type { Orlop } from './orlop.ts'
 
@@ -35,7 +36,7 @@ export async function openReader(home: string): Promise<Pick<Orlop, 'shell'>> {
     shell(line) {
       const script = `. "$0"\n${line}\nstatus=$?\n{ alias -p; printf 'cd %q' "$PWD"; } > "$0"\nexit $status`
       const args = ['-O', 'expand_aliases', '-o', 'pipefail', '-c', script, session]
-      return Terminal.spawn({ file: '/bin/bash', args, env }, { cwd: ROOT })
+      return agreeing(Terminal.spawn({ file: '/bin/bash', args, env }, { cwd: ROOT }))
     },
   }
 }

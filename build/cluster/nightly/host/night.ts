@@ -8,6 +8,7 @@ import type { Cast, Rehearsal } from '../../../refresh/host/rehearse.ts'
 import { isStale } from '../../../refresh/warnings.ts'
 import { isFuture } from '../../../release/clock.ts'
 import { timeText } from '../../../release/time.ts'
+import { FAILURE } from '../../builder/job.ts'
 import { gigabytes } from '../../disks.ts'
 import type { Builder } from '../../host/builders.ts'
 import type { Releases } from '../../host/releases.ts'
@@ -175,7 +176,7 @@ class Night {
     const report: Report = { ...rest, ranAt: Date.now(), hasRun: true }
     this.#report =
       why === undefined ? report : withFailure({ ...report, ...(failure && { failure }) }, why, Date.now())
-    if (why !== undefined) this.#works.note(`error: ${why}`)
+    if (why !== undefined) this.#works.note(`${FAILURE}${why}`)
     await this.#tell()
     if (why === undefined) return 'good'
     return this.#step === 'build' || this.#step === 'rehearse' ? 'failed' : 'again'

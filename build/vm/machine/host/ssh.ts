@@ -35,6 +35,8 @@ export interface Executed {
 
 export interface ExecOptions {
   timeoutMs?: number | undefined
+  /** Replaces `timeoutMs` for long work: it ends only a command that takes no input and prints nothing for so long. */
+  silenceMs?: number | undefined
   /** The command's stdin; empty when absent. */
   input?: Readable
   /** Receives stdout, which is then absent from the result. */
@@ -139,12 +141,13 @@ export class Ssh {
   async copyIn(
     hostPath: string,
     guestPath: string,
-    options: { sudo?: boolean; timeoutMs?: number } = {},
+    options: { sudo?: boolean; timeoutMs?: number; silenceMs?: number } = {},
   ): Promise<void> {
     const sudo = options.sudo ? 'sudo ' : ''
     await this.output(`${sudo}tee ${shellQuote(guestPath)} >/dev/null`, {
       input: createReadStream(hostPath),
       timeoutMs: options.timeoutMs,
+      silenceMs: options.silenceMs,
     })
   }
 
@@ -192,7 +195,8 @@ export class Ssh {
 }
 
 async function runProgram(program: ProgramCommand, cwd: string, options: ExecOptions): Promise<Executed> {
-  const timeoutMs = options.timeoutMs ?? EXEC_TIMEOUT_MS
+  const beganAt = performance.now()
+  const timeoutMs = options.silenceMs ?? options.timeoutMs ?? EXEC_TIMEOUT_MS
   const child = spawn(program.file, program.args, { cwd, env: program.env, signal: options.signal })
   const collected: { stdout: Buffer[]; stderr: Buffer[] } = { stdout: [], stderr: [] }
   let bytes = 0
@@ -209,6 +213,10 @@ async function runProgram(program: ProgramCommand, cwd: string, options: ExecOpt
     late = true
     child.kill('SIGKILL')
   }, timeoutMs)
+  if (options.silenceMs !== undefined) {
+    child.stdin.on('drain', () => timer.refresh())
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', () => timer.refresh())
+  }
   try {
     // A command that ends before it has read its input is judged by its status.
     child.stdin.on('error', () => undefined)
@@ -222,9 +230,11 @@ async function runProgram(program: ProgramCommand, cwd: string, options: ExecOpt
     const [end, ...others] = await Promise.allSettled([ended, drained, fed])
     if (end.status === 'rejected') throw end.reason
     const text = (name: 'stdout' | 'stderr') => Buffer.concat(collected[name]).toString('utf8')
+    const ranS = Math.round((performance.now() - beganAt) / 1000)
+    const ran = options.silenceMs === undefined ? '' : `${ranS} s, without progress for `
     if (late)
       throw new TimeoutError(
-        `\`${program.args.at(-1)}\`: timed out after ${timeoutMs / 1000} s: ${text('stderr').trim()}`,
+        `\`${program.args.at(-1)}\`: timed out after ${ran}${timeoutMs / 1000} s: ${text('stderr').trim()}`,
       )
     const failed = others.find(other => other.status === 'rejected')
     if (failed && end.value === 0) throw failed.reason
