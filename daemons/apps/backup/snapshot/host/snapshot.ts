@@ -21,7 +21,7 @@ import {
   readOrigin,
   SNAPSHOT,
 } from './devices.ts'
-import { makeStore, removeStore } from './store.ts'
+import { isStoreUnlinked, makeStore, removeStore } from './store.ts'
 
 const STATE = '/state'
 const LOCK_FILE = '/run/orlop/grow-state.lock'
@@ -94,7 +94,8 @@ class Snapshot implements StateSnapshot {
     this.#devices = devices
     // A release that fails here is repeated, and reported, by the disposal.
     const watch = (): void => {
-      if (!hasRoom()) this.#turns.take(() => this.#release()).catch(() => undefined)
+      // Only this process keeps the blocks of an unlinked store, and it may be killed.
+      if (!hasRoom() || isStoreUnlinked()) this.#turns.take(() => this.#release()).catch(() => undefined)
     }
     this.#timer = setInterval(watch, ROOM_POLL_MS).unref()
   }

@@ -1,9 +1,9 @@
 // The store on a disk that is a list of blocks, with a filefrag that may lie about it.
 
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { useEnvironment } from '../../../../../test/lib/environment.ts'
-import { makeStore, removeStore, type Store } from './store.ts'
+import { isStoreUnlinked, makeStore, removeStore, type Store } from './store.ts'
 
 const BACKING = { device: '254:6', sectors: 800 }
 /** The blocks of the disk that the file really has. */
@@ -57,6 +57,22 @@ t.test('the file is immutable for as long as its device exists', async t => {
   await removeStore(store)
   await removeStore(store)
   t.strictSame(left(), [])
+})
+
+t.test('a file that a person unlinks keeps its blocks until the device is gone', async t => {
+  const { store } = storeWith(t, TRUE_BLOCKS)
+  const isOpen = () =>
+    readdirSync('/proc/self/fd')
+      .map(fd => `/proc/self/fd/${fd}`)
+      .some(link => existsSync(link) && readlinkSync(link) === `${store.file} (deleted)`)
+  await makeStore(BACKING, BYTES, store)
+  t.equal(isStoreUnlinked(store), false)
+  rmSync(store.file)
+  t.strictSame([isOpen(), isStoreUnlinked(store)], [true, true])
+  await t.rejects(removeStore({ ...store, unmap: () => Promise.reject(new Error('busy')) }), /busy/)
+  t.equal(isOpen(), true, 'while the device stays')
+  await removeStore({ ...store, unmap: async () => void t.equal(isOpen(), true, 'while the device goes') })
+  t.strictSame([isOpen(), isStoreUnlinked(store)], [false, false])
 })
 
 for (const [name, blocks, byte] of [

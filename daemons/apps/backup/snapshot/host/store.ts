@@ -2,7 +2,8 @@
 // "The store"
 
 import { randomBytes } from 'node:crypto'
-import { open, rm } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { type FileHandle, open, rm } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
 import { isThere, readFully, writeFully } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
@@ -27,6 +28,11 @@ const STATE_STORE: Store = {
   },
 }
 const MARK_BYTES = 32
+/**
+ * By path, the file of each store. A person who looks for room may unlink it, after `chattr -i`. Its blocks then stay
+ * its own for as long as it is open, so the kernel's copies overwrite no other file.
+ */
+const held = new Map<string, FileHandle>()
 
 /** Random bytes by their offset in the file. Each fills its block. */
 type Marks = ReadonlyMap<number, Buffer>
@@ -42,7 +48,7 @@ export async function makeStore(
   store: Store = STATE_STORE,
 ): Promise<Device> {
   const { file } = store
-  await (await open(file, 'wx', 0o600)).close()
+  held.set(file, await open(file, 'wx', 0o600))
   await runTool('fallocate', ['--length', String(bytes), file])
   const extents = await extentsOf(file, bytes, backing)
   const marks = await writeMarks(file, extents)
@@ -61,9 +67,16 @@ export async function makeStore(
 export async function removeStore(store: Store = STATE_STORE): Promise<void> {
   const { file } = store
   await store.unmap()
+  await held.get(file)?.close()
+  held.delete(file)
   if (!(await isThere(file))) return
   await runTool('chattr', ['-i', file])
   await rm(file)
+}
+
+/** `isStoreUnlinked` tells whether the file of this process's store has lost its name. */
+export function isStoreUnlinked({ file }: Store = STATE_STORE): boolean {
+  return held.has(file) && !existsSync(file)
 }
 
 async function extentsOf(file: string, bytes: number, { sectors }: Backing): Promise<Extent[]> {
