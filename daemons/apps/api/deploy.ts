@@ -42,6 +42,7 @@ export function readDeploy(name: string, value: unknown): DeployBody {
     seed,
     images = {},
     abandon,
+    share,
     send,
     emptyData,
   } = (value ?? {}) as Partial<DeployBody>
@@ -59,6 +60,7 @@ export function readDeploy(name: string, value: unknown): DeployBody {
     seed: seed === undefined || [seed?.machineId, seed?.upload].every(word => /^\w+$/.test(word ?? '')),
     images: images !== null && Object.values(images).every(isFacts),
     abandon: isTexts(abandon),
+    share: isTexts(share),
     send: isTexts(send),
     emptyData: isTexts(emptyData),
   }

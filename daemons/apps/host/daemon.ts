@@ -60,6 +60,7 @@ export async function runDaemon(
     volumes: docker,
     fetchUpload: async seed => sites.upload(seed),
     userOf: service => users.of(service),
+    apps: () => store.apps(),
     log,
   })
   const imageParts = await openImageParts({ machineId, docker, keys, store, fleet, sites }, around, signal)

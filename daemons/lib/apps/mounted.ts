@@ -1,9 +1,10 @@
 // Mounts are read from the requests to Docker, which the revisions of every release have.
 
 import type { DataMount, Head } from './head.ts'
-import type { Revision, Service } from './revision.ts'
+import { keyOf, type Revision, type Service } from './revision.ts'
 import type { AppState } from './rollout/view.ts'
-import { holdsState, isMachinePath, overlaps } from './translate/paths.ts'
+import { holdsState, isMachinePath, isWithin, overlaps } from './translate/paths.ts'
+import { isAppPath, mayBeAdded } from './translate/system.ts'
 
 export interface Mount extends DataMount {
   /** `unmanaged` lasts, but is not in `made`: a path of the system, a network volume, or a global service's data. */
@@ -66,6 +67,34 @@ export function lastMounts(app: AppState | undefined): DataMount[] {
       ? present.some(now => now.service === old.service && now.target === old.target)
       : running?.services.some(({ name }) => name === old.service) === true
   return [...present, ...mounts.filter(old => !isReplaced(old))]
+}
+
+/**
+ * `withAppPaths` returns the head as points and moves need it. An earlier release did not record a path like /etc/ntfy
+ * as data, and an app must not lose it only because it has not been deployed since.
+ */
+export function withAppPaths(head: Head, revision: Revision | undefined): Head {
+  const paths = mountsAtHome(revision).filter(key => isAppPath(key) && !head.made.includes(key))
+  const listed = revision?.data.map(keyOf) ?? []
+  return { ...head, made: [...head.made, ...paths.filter(key => !listed.includes(key))] }
+}
+
+/**
+ * `neededPaths` returns the paths below /etc that services at home mount, and that do not come with these data. A new
+ * home must have them, because a program that finds no configuration starts with its defaults.
+ */
+export function neededPaths(revision: Revision, keys: readonly string[]): string[] {
+  return mountsAtHome(revision).filter(
+    path =>
+      isWithin(path, '/etc') &&
+      (isAppPath(path) || mayBeAdded(path)) &&
+      !keys.some(key => isWithin(path, key)),
+  )
+}
+
+function mountsAtHome(revision: Revision | undefined): string[] {
+  const services = revision?.services.filter(({ isAtHome }) => isAtHome) ?? []
+  return [...new Set(mountsOf({ services } as Revision).map(({ key }) => key))]
 }
 
 /** `hasDataAtHome` also counts paths of the system, which are not in `made`. */

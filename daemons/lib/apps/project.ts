@@ -58,6 +58,8 @@ export interface TranslateInput {
   /** As in `DeployBody`. */
   send?: readonly string[]
   emptyData?: readonly string[]
+  /** By service, things of one machine that do not tie it to the home, because it runs elsewhere already. */
+  spread?: ReadonlyMap<string, readonly string[]>
   /** The machines that are up. `--print` has none. */
   machines?: readonly { metadata: Readonly<Record<string, string>> }[]
   /** By service. `--print` has none. */

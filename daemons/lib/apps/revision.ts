@@ -147,7 +147,7 @@ export interface Volume {
 
 /** `Datum` is a volume or a path that exists only on the app's home. */
 export type Datum =
-  | (Volume & { kind: 'volume'; isExternal: boolean })
+  | (Volume & { kind: 'volume'; isExternal: boolean; isShared?: boolean })
   | {
       kind: 'folder' | 'file'
       /** The path on the home. */
@@ -156,6 +156,8 @@ export type Datum =
       source: string
       /** That of the source, with which the data starts. */
       ownership?: Ownership
+      /** `--share` has named it, so the home lets it be the data of another app too. */
+      isShared?: boolean
     }
 
 export interface Port {

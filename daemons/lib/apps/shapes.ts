@@ -50,6 +50,8 @@ export interface DeployBody {
   start?: 'restore' | 'empty'
   /** Names of volumes, and paths on the home, that services may start without. */
   abandon?: string[]
+  /** Names of volumes, and paths on the home, that services may write although another app does. */
+  share?: string[]
   /** Paths on the client that are sent, although they were data. */
   send?: string[]
   /** Paths on the client that become data without their content. */

@@ -61,7 +61,12 @@ export class Sites {
       fetchImages: ({ app, number }, services) => ask(app, 'images', { number, services: [...services] }),
       makeData: ({ app, number }, made, seed) =>
         ask(app, 'make', { number, made: [...made], ...(seed && { seed }) }),
-      deleteData: (app, made) => ask(app, 'delete', { made: [...made] }),
+      deleteData: async (app, made) => {
+        // The home comes last, so that a failure leaves an app that still has its data.
+        const others = [...(this.#fleet().view()?.machines.keys() ?? [])].filter(id => id !== machineId)
+        await Promise.all(others.map(id => this.#deleteLeftovers(app, id)))
+        await ask(app, 'delete', { made: [...made] })
+      },
       makePoint: async (app, revision) =>
         (
           await call<{ point?: string }>(this.peer(machineId), `${BACKUPS_PATH}/site/${app}/guard`, {
@@ -73,6 +78,15 @@ export class Sites {
         )?.point,
       transfer: async (app, generation, step) =>
         await call(this.peer(machineId), `${BACKUPS_PATH}/site/${app}/transfer`, { generation, step }),
+    }
+  }
+
+  /** A machine that is away, or whose release lacks the route, keeps its copy. `fleetctl backups` lists that. */
+  async #deleteLeftovers(app: string, machineId: string): Promise<void> {
+    try {
+      await call(this.peer(machineId), `/v1/site/${app}/leftovers`, {})
+    } catch (error) {
+      if (!(error instanceof SiteAway || (error instanceof Refusal && error.status === 404))) throw error
     }
   }
 
@@ -136,9 +150,14 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
       data.makeData(await revisionOf(app, number), made, seed),
     ),
     work('delete', async (app, { made }) => {
-      await wanted(app, ({ phase, deletesData }) => phase === 'removing' && deletesData === true)
+      await wanted(app, isDeleting)
       await units.removeContainers(app)
       await data.deleteData(app, made)
+    }),
+    work('leftovers', async app => {
+      const { head } = await wanted(app, isDeleting)
+      if (await data.hasData(app)) await units.removeContainers(app)
+      await data.deleteLeftovers(app, head)
     }),
     forUnit('create', true, (unit, progress, signal) => units.create(unit, progress, signal)),
     forUnit('ready', true, (unit, progress, signal) => units.ready(unit, progress, signal)),
@@ -154,6 +173,10 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
       answer: async (exchange, id) => exchange.archive(await data.readUpload(id!)),
     },
   ]
+}
+
+function isDeleting({ phase, deletesData }: Head): boolean {
+  return phase === 'removing' && deletesData === true
 }
 
 function readOrder(value: unknown): Order {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { parseMounts, placeOn } from './mounts.ts'
+import { parseMounts, placeOn, upperPathOf } from './mounts.ts'
 
 const MOUNTS = parseMounts(`31 30 253:1 / /state rw,noatime shared:2 - ext4 /dev/mapper/orlop-origin rw
 30 1 253:0 / / ro shared:1 - erofs /dev/mapper/root ro
@@ -12,6 +12,7 @@ const MOUNTS = parseMounts(`31 30 253:1 / /state rw,noatime shared:2 - ext4 /dev
 38 30 253:1 /home /home rw - ext4 /dev/mapper/orlop-origin rw
 39 38 254:32 / /home rw - ext4 /dev/vdc rw
 40 30 253:1 /var/gone//deleted /mnt rw - ext4 /dev/mapper/orlop-origin rw
+41 32 0:50 / /etc/vault/keys rw - tmpfs tmpfs rw
 `)
 
 t.test('a path is held only if all of it is on STATE', async t => {
@@ -33,4 +34,13 @@ t.test('a path is held only if all of it is on STATE', async t => {
     const found = placeOn(MOUNTS, '253:1', path)
     t.equal(found.kind === 'held' ? found.path : found.kind, place, path)
   }
+})
+
+t.test("an app's data below /etc is read from the upper layer, if that has all of it", async t => {
+  t.strictSame(placeOn(MOUNTS, '253:1', upperPathOf(MOUNTS, '/etc/ntfy')!), {
+    kind: 'held',
+    path: '/etc.upper/ntfy',
+  })
+  for (const path of ['/etc', '/etc/ssl', '/etc/ssh/keys', '/etc/vault', '/etc/vault/keys', '/var/log/app'])
+    t.equal(upperPathOf(MOUNTS, path), undefined, path)
 })

@@ -1,4 +1,8 @@
 import { posix } from 'node:path'
+import { isAppPath } from '#lib/apps/translate/system.ts'
+
+/** The initrd lays this folder over the image's /etc. */
+const ETC_UPPER = '/state/etc.upper'
 
 /** A line of /proc/self/mountinfo. */
 export interface Mount {
@@ -53,6 +57,17 @@ export function placeOn(
   if (mounts.some(({ parent, target }) => parent === mount.id && isWithin(target, path)))
     return { kind: 'elsewhere' }
   return { kind: 'held', path: posix.join(mount.root, posix.relative(mount.target, path)) }
+}
+
+/**
+ * `upperPathOf` says where STATE has an app's data below /etc. The image lacks such a path, so the overlay's upper layer
+ * has all of it. Without this the app would be paused for each backup.
+ */
+export function upperPathOf(mounts: readonly Mount[], path: string): string | undefined {
+  const mount = mountOf(mounts, path)
+  if (mount?.target !== '/etc' || !isAppPath(path)) return undefined
+  const isWhole = placeOn(mounts, mount.device, path).kind === 'held'
+  return isWhole ? ETC_UPPER + path.slice('/etc'.length) : undefined
 }
 
 function isWithin(path: string, folder: string): boolean {

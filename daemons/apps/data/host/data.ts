@@ -1,24 +1,28 @@
-import { mkdir, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, stat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { packData } from '#lib/apps/archive/host/pack.ts'
 import { destinations, volumeOf } from '#lib/apps/archive/manifest.ts'
 import { readManifest } from '#lib/apps/archive/read.ts'
 import type { Head, Home, Seed } from '#lib/apps/head.ts'
-import { isOnlyRead, mountsOf } from '#lib/apps/mounted.ts'
+import { mountsOf, neededPaths } from '#lib/apps/mounted.ts'
 import { dataFolder } from '#lib/apps/names.ts'
 import { type Datum, keyOf, type Revision, type Service } from '#lib/apps/revision.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
 import { isWithin } from '#lib/apps/translate/paths.ts'
+import { isAppPath } from '#lib/apps/translate/system.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
 import { KeyedTurns } from '#lib/turns.ts'
-import { judgeDeletion } from '../deletion.ts'
 import type { User } from '../owners.ts'
 import { APP_LABEL, folderOf, type Volumes } from '../volumes.ts'
 import { mountPointOf } from './disk.ts'
+import { eraseData, eraseLeftovers } from './eraser.ts'
+import { lackRefusals, requireConfiguration, requireReadPaths } from './given.ts'
 import { keysOf, type Ledger, Ledgers } from './ledgers.ts'
+import { type Holding, Neighbours } from './neighbours.ts'
 import { handOver } from './owners.ts'
-import { holdsAnything, place, stage } from './unpack.ts'
+import { holdsAnything, NO_DEADLINE, place, stage } from './unpack.ts'
 import { Uploads } from './uploads.ts'
 
 type Bytes = AsyncIterable<Uint8Array>
@@ -32,6 +36,8 @@ export interface DataOptions {
   fetchUpload(seed: Seed): Promise<Bytes>
   /** Without it, all containers count as root's. */
   userOf?(service: Service): Promise<User>
+  /** The apps as etcd has them. Without that, every other app counts as a writer of its data. */
+  apps?(): ReadonlyMap<string, AppState> | undefined
   log(line: string): void
 }
 
@@ -40,6 +46,7 @@ const UPLOADS = dataFolder('.uploads')
 
 /** `AppData` makes, checks, exports and deletes the data of the apps whose home is this machine. */
 export class AppData {
+  readonly neighbours: Neighbours
   readonly #options: DataOptions
   readonly #uploads: Uploads
   readonly #ledgers: Ledgers
@@ -48,6 +55,7 @@ export class AppData {
 
   constructor(options: DataOptions) {
     this.#options = options
+    this.neighbours = new Neighbours(options, key => this.pathOf(key))
     this.#ledgers = new Ledgers(options.root)
     this.#uploads = new Uploads(options.root + UPLOADS, options.machine.name)
   }
@@ -80,26 +88,47 @@ export class AppData {
   /** Makes the data that is not in `made`. After a crash at any step, the same call finishes the work. */
   makeData(revision: Revision, made: readonly string[], seed: Seed | undefined): Promise<string[]> {
     return this.inTurn(revision.app, async () => {
-      const { root } = this.#options
       const fresh = revision.data.filter(datum => !made.includes(keyOf(datum)))
+      // Another app's deletion may take long, and holds up only those who claim data.
+      if (fresh.length === 0) return [...made]
       if (seed?.isRestore !== true) await this.#requireDisks(revision.app, fresh.map(keyOf))
-      if (seed === undefined) await this.#requireReadPaths(revision, fresh)
-      const ledger = await this.reserve(revision.app, fresh)
-      if (seed !== undefined && fresh.length > 0) await this.#seed(revision, made, seed, ledger)
-      for (const datum of fresh) {
-        if (datum.kind === 'volume') continue
-        if (!(await isThere(root + datum.path))) {
-          await mkdir(root + (datum.kind === 'file' ? dirname(datum.path) : datum.path), { recursive: true })
-          if (datum.kind === 'file') await writeFile(root + datum.path, '', { flag: 'wx' })
-        }
-        await this.#handOver(revision, datum, seed)
+      // An archive may bring a path that is only read. `--data` brings none of the system's.
+      const given = seed === undefined ? fresh : fresh.filter(datum => isAppPath(keyOf(datum)))
+      if (seed?.isRestore !== true) await requireReadPaths(revision, given, this.#options)
+      try {
+        const ledger = await this.neighbours.alone(async () => {
+          await this.neighbours.claim(revision, fresh)
+          return await this.reserve(revision.app, fresh)
+        })
+        if (seed !== undefined) await this.#seed(revision, made, seed, ledger)
+        await this.#fill(revision, fresh, seed)
+      } finally {
+        this.neighbours.release(revision.app)
       }
-      const paths = await Promise.all(fresh.map(datum => this.pathOf(keyOf(datum))))
-      const written = paths.filter(path => path !== undefined)
-      if (written.length > 0) await runTool('sync', ['--file-system', '--', ...written])
-      await this.#recordDisks(revision.app, fresh.map(keyOf))
       return [...made, ...fresh.map(keyOf)]
     })
+  }
+
+  /** `#fill` makes the paths that are still missing, and returns when all new data is on disk and in the ledger. */
+  async #fill(revision: Revision, fresh: readonly Datum[], seed: Seed | undefined): Promise<void> {
+    const { root } = this.#options
+    for (const datum of fresh) {
+      if (datum.kind === 'volume') continue
+      if (!(await isThere(root + datum.path))) {
+        await mkdir(root + (datum.kind === 'file' ? dirname(datum.path) : datum.path), { recursive: true })
+        if (datum.kind === 'file') await writeFile(root + datum.path, '', { flag: 'wx' })
+      }
+      await this.#handOver(revision, datum, seed)
+    }
+    const paths = await Promise.all(fresh.map(datum => this.pathOf(keyOf(datum))))
+    const written = paths.filter(path => path !== undefined)
+    if (written.length > 0) await runTool('sync', ['--file-system', '--', ...written], NO_DEADLINE)
+    await this.#recordDisks(revision.app, fresh.map(keyOf))
+  }
+
+  /** Rejects if a service would start here without configuration that it reads from the machine. */
+  checkPaths(service: Service): Promise<void> {
+    return requireConfiguration(service, this.#options)
   }
 
   /** Records new data in the ledger, and makes its volumes. Call it in the app's turn. */
@@ -120,29 +149,21 @@ export class AppData {
     }
   }
 
-  /** Deletes an app's data, as far as `judgeDeletion` allows. */
+  /** Deletes an app's data, as far as `judgeDeletion` allows, and the copies that restores have left of it. */
   deleteData(app: string, made: readonly string[]): Promise<void> {
-    return this.inTurn(app, async () => {
-      const { root, volumes, log } = this.#options
-      const { created, external } = await this.#ledgers.read(app)
-      const others = await this.#ledgers.keysOfOthers(app)
-      for (const key of new Set([...made, ...created])) {
-        const name = volumeOf(key)
-        const volume = name === undefined ? undefined : await volumes.inspectVolume(name)
-        const verdict = judgeDeletion(app, key, {
-          label: volume?.Labels?.[APP_LABEL],
-          created,
-          external,
-          others,
-        })
-        if (verdict.kind === 'keep') log(`${app}: ${key} is kept, because ${verdict.why}`)
-        else if (name !== undefined) await volumes.removeVolume(name)
-        else await rm(root + key, { recursive: true, force: true })
-      }
-      if (!others.some(key => isWithin(key, dataFolder(app))))
-        await rm(root + dataFolder(app), { recursive: true, force: true })
-      await this.#ledgers.remove(app)
-    })
+    return this.#erasing(app, others => eraseData(app, made, { ...this.#options, others }))
+  }
+
+  /** Deletes what restores and moves have left of an app here, unless this machine is its home. */
+  async deleteLeftovers(app: string, head: Head): Promise<void> {
+    if (head.home?.id === this.#options.machine.id || !(await this.#ledgers.apps()).includes(app)) return
+    await this.#erasing(app, others => eraseLeftovers(app, head, { ...this.#options, others }))
+  }
+
+  /** No other app may begin to share the data between the look and the deletion. */
+  #erasing(app: string, work: (others: Holding[]) => Promise<void>): Promise<void> {
+    const { neighbours } = this
+    return this.inTurn(app, () => neighbours.alone(async () => await work(await neighbours.of(app))))
   }
 
   /** Returns an archive of all data. It rejects before the first byte if any is missing. */
@@ -154,7 +175,7 @@ export class AppData {
   }
 
   saveUpload(body: Bytes): Promise<string> {
-    return this.#ledgers.prepare().then(() => this.#uploads.save(body))
+    return this.#ledgers.prepare().then(() => this.#uploads.save(body, this.#awaitedUploads()))
   }
 
   readUpload(id: string): Promise<Bytes> {
@@ -162,7 +183,11 @@ export class AppData {
   }
 
   sweepUploads(): Promise<void> {
-    return this.#uploads.sweep()
+    return this.#uploads.sweep(this.#awaitedUploads())
+  }
+
+  #awaitedUploads(): string[] {
+    return [...(this.#options.apps?.()?.values() ?? [])].flatMap(({ head }) => head.seed?.upload ?? [])
   }
 
   async #require(app: string, keys: readonly string[]): Promise<void> {
@@ -201,19 +226,6 @@ export class AppData {
     }
     if (keys.some(key => disks[key] !== ledger.disks?.[key]))
       await this.#ledgers.save(app, { ...ledger, disks })
-  }
-
-  /** A path of the machine that services only read is meant to exist, and would stay empty if it were made. */
-  async #requireReadPaths(revision: Revision, fresh: readonly Datum[]): Promise<void> {
-    const mounts = mountsOf(revision)
-    for (const datum of fresh) {
-      if (datum.kind !== 'folder' || isWithin(datum.path, dataFolder(revision.app))) continue
-      if (isOnlyRead(mounts, datum.path) && !(await this.#exists(datum.path)))
-        throw new UserError(
-          `${datum.path} is missing on ${this.#options.machine.name}, and no service writes it`,
-          'create it, or mount its disk',
-        )
-    }
   }
 
   async #exists(key: string, wasCreated = false): Promise<boolean> {
@@ -287,7 +299,8 @@ export class AppData {
     if (staged?.upload !== seed.upload) {
       const read = () => (seed.machineId === machine.id ? this.#uploads.read(seed.upload) : fetchUpload(seed))
       const paths = new Map<string, string>()
-      for (const [from, key] of destinations(await readManifest(await read()), revision)) {
+      const manifest = await readManifest(await read())
+      for (const [from, key] of destinations(manifest, revision)) {
         const path = await this.#filesOf(key)
         if (!made.includes(key) && !(await holdsAnything(path))) paths.set(from, path)
         else if (seed.isRestore)
@@ -297,6 +310,9 @@ export class AppData {
           )
         else log(`${revision.app}: ${key} exists, so the client's copy is not used`)
       }
+      const brought = [...made, ...destinations(manifest, revision).values()]
+      const lacks = seed.isRestore ? await lackRefusals(neededPaths(revision, brought), this.#options) : []
+      if (lacks.length > 0) throw new UserError(lacks.join('; '))
       await stage(await read(), paths)
       staged = { upload: seed.upload, paths: [...paths.values()] }
       await this.#ledgers.save(revision.app, { ...ledger, staged })

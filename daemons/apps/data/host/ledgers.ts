@@ -25,8 +25,8 @@ export interface Ledger {
   swapped?: { generation: number; made: string[] }
   /** The generation in which a last point was made of all data, with no container running. */
   savedIn?: number
-  /** Data that was set aside. `isHeld` means that a whole point has all of it. */
-  old?: { path: string; generation: number; isHeld: boolean }[]
+  /** Data that was set aside. `isHeld` means that a whole point has all of it, `isOwn` that it was made for the app. */
+  old?: { path: string; generation: number; isHeld: boolean; isOwn?: boolean }[]
 }
 
 /** No app's name begins with a dot. */

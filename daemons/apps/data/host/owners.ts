@@ -2,6 +2,7 @@ import { chmod, lchown, lstat } from 'node:fs/promises'
 import type { Ownership } from '#lib/apps/revision.ts'
 import { runTool } from '#lib/host/run.ts'
 import { ownershipFor, type User } from '../owners.ts'
+import { NO_DEADLINE } from './unpack.ts'
 
 /**
  * `handOver` gives new data to those who write it. A second call does nothing more.
@@ -20,7 +21,7 @@ export async function handOver(
   // Only root can, and tests are none.
   if (process.getuid?.() === 0 && (uid !== found.uid || gid !== found.gid)) {
     // It follows no link, and changes the top last, so an interrupted call is repeated.
-    if (stats.isDirectory()) await runTool('chown', ['-R', '-P', '--', `+${uid}:+${gid}`, path])
+    if (stats.isDirectory()) await runTool('chown', ['-R', '-P', '--', `+${uid}:+${gid}`, path], NO_DEADLINE)
     else await lchown(path, uid, gid)
   }
   if (mode !== found.mode) await chmod(path, mode)

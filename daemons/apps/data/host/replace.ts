@@ -1,19 +1,22 @@
-import { lstat, readFile, realpath, rename, rm, rmdir, statfs } from 'node:fs/promises'
+import { lstat, realpath, rename, rm, rmdir, statfs } from 'node:fs/promises'
 import { basename, dirname } from 'node:path'
 import { outermost, placeOf, volumeOf } from '#lib/apps/archive/manifest.ts'
 import { sizeText } from '#lib/apps/backup/points.ts'
 import type { Head, Home } from '#lib/apps/head.ts'
 import { dataFolder } from '#lib/apps/names.ts'
 import { type Datum, keyOf, type Revision } from '#lib/apps/revision.ts'
-import { isWithin, overlaps } from '#lib/apps/translate/paths.ts'
+import { isWithin } from '#lib/apps/translate/paths.ts'
+import { isAppPath } from '#lib/apps/translate/system.ts'
 import { UserError } from '#lib/errors.ts'
 import { syncDirectory } from '#lib/host/durable.ts'
 import { isThere, unlessAbsent } from '#lib/host/files.ts'
 import { choresOf } from '../replacement.ts'
-import { folderOf, type Volumes } from '../volumes.ts'
+import type { Volumes } from '../volumes.ts'
 import type { AppData } from './data.ts'
-import { mountPointOf } from './disk.ts'
-import { type Ledger, Ledgers } from './ledgers.ts'
+import { hasMounts, mountPointOf } from './disk.ts'
+import { lackRefusals } from './given.ts'
+import { keysOf, type Ledger, Ledgers } from './ledgers.ts'
+import { isInUse, meeting } from './neighbours.ts'
 import { holdsAnything, STAGED } from './unpack.ts'
 
 /** etcd and the journal may share the disk, so a point never takes its last bytes. */
@@ -26,6 +29,12 @@ export interface Incoming {
   /** By key, the mount point of the file system on which it was. */
   disks: Record<string, string>
   bytes: number
+  /** The `neededPaths`, which the point lacks. */
+  needs?: string[] | undefined
+  /** This machine is the app's home already. */
+  isAtHome?: boolean | undefined
+  /** The keys that the app shared with another app on the home that made the point. */
+  shared?: string[] | undefined
 }
 
 interface Options {
@@ -61,17 +70,18 @@ export class Replacement {
   }
 
   /** Returns all reasons why this machine cannot take the data. It changes nothing. */
-  async refusals({ app, data, disks, bytes }: Incoming, generation?: number): Promise<string[]> {
+  async refusals(incoming: Incoming, generation?: number): Promise<string[]> {
     const { root, machine } = this.#options
-    const [others, refusals] = [await this.#ledgers.keysOfOthers(app), [] as string[]]
+    const { app, disks, bytes, needs = [], isAtHome } = incoming
+    const { data, refusals } = await this.#sort(incoming)
+    if (!isAtHome) refusals.push(...(await lackRefusals(needs, this.#options)))
     const free = new Map<string, number>()
     for (const datum of data) {
       const [key, path] = [keyOf(datum), await this.#futurePath(datum)]
       const [disk, was] = [await mountPointOf(path), disks[key]]
       const { bavail, bsize } = await statfs(disk)
-      free.set(disk, bavail * bsize - FREE_BYTES_MIN)
-      if (others.some(other => overlaps(other, key)))
-        refusals.push(`${key} is data of another app on ${machine.name}`)
+      // /etc is an overlay whose room is that of /var.
+      free.set(disk === '/etc' ? '/var' : disk, bavail * bsize - FREE_BYTES_MIN)
       if (await hasMounts(path))
         refusals.push(
           `${key} is or has a mount point on ${machine.name}. Let the service use a folder below it`,
@@ -95,27 +105,61 @@ export class Replacement {
     return refusals
   }
 
+  /**
+   * `#sort` returns the data that is to take its place, and refuses what another app has here. Apps that have shared a
+   * path like /etc/letsencrypt go on sharing it, as it is on this machine: else neither could be restored.
+   */
+  async #sort({
+    app,
+    data,
+    shared = [],
+    isAtHome,
+  }: Incoming): Promise<{ data: Datum[]; refusals: string[] }> {
+    const { data: store, machine } = this.#options
+    const [others, own] = [await store.neighbours.of(app), keysOf(await this.#ledgers.read(app))]
+    const sorted = { data: [] as Datum[], refusals: [] as string[] }
+    for (const datum of data) {
+      const [key, path] = [keyOf(datum), await this.#futurePath(datum)]
+      const met = await meeting(others, key, path)
+      const wasShared = met.length > 0 && isAppPath(key) && (isAtHome || shared.includes(key))
+      const isWhole = own.includes(key) || met.some(one => isWithin(key, one.key))
+      if (wasShared && isWhole && (await holdsAnything(path))) continue
+      sorted.data.push(datum)
+      if (met.length > 0) sorted.refusals.push(`${key} is data of another app on ${machine.name}`)
+    }
+    return sorted
+  }
+
   /** Returns the folders into which the parts are unpacked, and the `source` that is there from this generation. */
-  prepare({ app, data }: Incoming, generation: number) {
-    const { data: store, volumes } = this.#options
+  prepare(incoming: Incoming, generation: number) {
+    const [{ data: store }, { app }] = [this.#options, incoming]
     return store.inTurn(app, async () => {
       let { unpacked } = await this.#ledgers.read(app)
       if (unpacked?.generation !== generation) {
         await this.#discard(app)
-        // The point has the files of an external volume too, and a new cluster lacks it.
-        for (const datum of data)
-          if (datum.kind === 'volume' && datum.isExternal && !(await volumes.inspectVolume(datum.name)))
-            await volumes.createVolume({ Name: datum.name })
-        const ledger = await store.reserve(app, data)
-        const parts: { key: string; path: string }[] = []
-        for (const datum of data) parts.push({ key: keyOf(datum), path: await this.#futurePath(datum) })
-        unpacked = { generation, parts }
-        await this.#ledgers.save(app, { ...ledger, generation, unpacked })
-        for (const { path } of parts) await rm(path + STAGED, { recursive: true, force: true })
+        unpacked = await store.neighbours.alone(() => this.#claim(incoming, generation))
+        for (const { path } of unpacked.parts) await rm(path + STAGED, { recursive: true, force: true })
       }
       const parts = unpacked.parts.map(({ key, path }) => ({ place: placeOf(key), into: path + STAGED }))
       return { parts, source: unpacked.source }
     })
+  }
+
+  /** Another app may have been deployed since `refusals` was asked. */
+  async #claim(incoming: Incoming, generation: number): Promise<NonNullable<Ledger['unpacked']>> {
+    const { data: store, volumes } = this.#options
+    const { data, refusals } = await this.#sort(incoming)
+    if (refusals.length > 0) throw new UserError(refusals.join('; '), 'choose another machine')
+    // The point has the files of an external volume too, and a new cluster lacks it.
+    for (const datum of data)
+      if (datum.kind === 'volume' && datum.isExternal && !(await volumes.inspectVolume(datum.name)))
+        await volumes.createVolume({ Name: datum.name })
+    const ledger = await store.reserve(incoming.app, data)
+    const parts: { key: string; path: string }[] = []
+    for (const datum of data) parts.push({ key: keyOf(datum), path: await this.#futurePath(datum) })
+    const unpacked = { generation, parts }
+    await this.#ledgers.save(incoming.app, { ...ledger, generation, unpacked })
+    return unpacked
   }
 
   noteUnpacked(app: string, source: string, made: string[]): Promise<void> {
@@ -144,6 +188,14 @@ export class Replacement {
         throw new UserError(
           `the unpacked point is gone from ${this.#options.machine.name}`,
           'run the command again',
+        )
+      // A swap that has begun must end. Before that, an app that has come to use the data would lose it.
+      const keys = before.swappingIn === generation ? [] : unpacked.parts.map(({ key }) => key)
+      const [taken] = await this.#options.data.neighbours.sharedOf(app, keys)
+      if (taken !== undefined)
+        throw new UserError(
+          `${taken} has become data of another app on ${this.#options.machine.name}`,
+          'choose another machine',
         )
       const old = withOld(before, unpacked.parts, generation, savedIn === generation)
       await this.#ledgers.save(app, { ...before, old, swappingIn: generation })
@@ -195,12 +247,12 @@ export class Replacement {
       if (discards) await this.#discard(app)
       if (setsAside && !(await runs(app))) await this.#retire(app, head.transferredIn!)
       for (const path of deletes) {
-        if (await hasMounts(path)) continue
+        if (await isInUse(path, await data.neighbours.of(app))) continue
         await rm(path, { recursive: true, force: true })
         const now = await this.#ledgers.read(app)
         await this.#ledgers.save(app, { ...now, old: now.old!.filter(one => one.path !== path) })
+        log(`${app}: its old data is deleted, since a point has it (${path})`)
       }
-      if (deletes.length > 0) log(`${app}: its old data is deleted, since a point has it`)
       if (head.home?.id === machine.id && !head.transfer && (head.generation ?? 0) > (ledger.generation ?? 0))
         await this.#ledgers.save(app, { ...(await this.#ledgers.read(app)), generation: head.generation! })
     })
@@ -209,11 +261,12 @@ export class Replacement {
   /** `#retire` sets aside the data that was made here. What was found here, or is shared, stays as it is. */
   async #retire(app: string, generation: number): Promise<void> {
     const { data, log } = this.#options
-    const [ledger, others] = [await this.#ledgers.read(app), await this.#ledgers.keysOfOthers(app)]
+    const ledger = await this.#ledgers.read(app)
+    const shared = await data.neighbours.sharedOf(app, ledger.created)
     const parts: { key: string; path: string }[] = []
     for (const key of outermost(ledger.created)) {
       const path = await data.pathOf(key)
-      const isOwn = path !== undefined && !others.some(other => overlaps(other, key))
+      const isOwn = path !== undefined && !shared.includes(key)
       if (isOwn && !(await hasMounts(path))) parts.push({ key, path })
     }
     const old = withOld(ledger, parts, generation, ledger.savedIn === generation)
@@ -250,13 +303,7 @@ export class Replacement {
 
   /** `#futurePath` follows links, since a rename would replace the link and leave its target behind. */
   async #futurePath(datum: Datum): Promise<string> {
-    const { root, data } = this.#options
-    const path =
-      (await data.pathOf(keyOf(datum))) ??
-      folderOf({
-        Mountpoint: `${root}/var/lib/docker/volumes/${volumeOf(keyOf(datum))}/_data`,
-        Options: (datum.kind === 'volume' && datum.options) || null,
-      })
+    const path = await this.#options.data.neighbours.placeOf(datum)
     if (path === undefined)
       throw new UserError(`${keyOf(datum)} is stored on a device that only Docker mounts`)
     return (await unlessAbsent(lstat(path)))?.isSymbolicLink() ? await realpath(path) : path
@@ -268,14 +315,17 @@ function oldName(path: string, generation: number): string {
 }
 
 function withOld(
-  { old = [] }: Ledger,
-  parts: readonly { path: string }[],
+  { old = [], created }: Ledger,
+  parts: readonly { key: string; path: string }[],
   generation: number,
   isHeld: boolean,
 ) {
-  const names = parts.map(({ path }) => oldName(path, generation))
-  const added = names.filter(path => !old.some(one => one.path === path))
-  return [...old, ...added.map(path => ({ path, generation, isHeld }))]
+  const all = parts.map(({ key, path }) => {
+    // A volume's `device` is a folder that may be older than the volume.
+    const isOwn = created.includes(key) && (volumeOf(key) === undefined || basename(path) === '_data')
+    return { path: oldName(path, generation), generation, isHeld, isOwn }
+  })
+  return [...old, ...all.filter(({ path }) => !old.some(one => one.path === path))]
 }
 
 /** `setAside` frees a name, and tells whether it held anything. */
@@ -290,13 +340,4 @@ async function setAside(path: string, generation: number): Promise<boolean> {
   await rename(path, oldName(path, generation))
   await syncDirectory(dirname(path))
   return true
-}
-
-/** A rename takes the mounts below a folder along, and fails for a mount point. */
-async function hasMounts(path: string): Promise<boolean> {
-  const real = await unlessAbsent(realpath(path))
-  const plain = (field = ''): string =>
-    field.replaceAll(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)))
-  const lines = (await readFile('/proc/self/mountinfo', 'utf8')).trim().split('\n')
-  return real !== undefined && lines.some(line => isWithin(plain(line.split(' ')[4]), real))
 }

@@ -22,6 +22,9 @@ import { runTool } from '#lib/host/run.ts'
 /** Data is unpacked under its name with this suffix, so that its own name never holds a part of it. */
 export const STAGED = '.orlop-new'
 
+/** Flushing or handing over data takes as long as the data is large, so no deadline ends it. */
+export const NO_DEADLINE = { timeoutMs: 0 }
+
 /** `holdsAnything` tells whether a path is anything but absent, an empty folder or an empty file. */
 export async function holdsAnything(path: string): Promise<boolean> {
   const stats = await unlessAbsent(lstat(path))
@@ -64,7 +67,7 @@ export async function stage(
     })
     // Children come first: a folder may be read-only, and each new child changes its time.
     for (const [path, item] of folders.reverse()) await setAttributes(path, item)
-    if (staged.length > 0) await runTool('sync', ['--file-system', '--', ...staged])
+    if (staged.length > 0) await runTool('sync', ['--file-system', '--', ...staged], NO_DEADLINE)
   } catch (error) {
     await discard()
     if (errorCode(error) !== 'EEXIST') throw error

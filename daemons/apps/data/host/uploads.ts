@@ -24,9 +24,9 @@ export class Uploads {
   }
 
   /** Returns the ID of an archive that is checked and on disk. @throws UserError */
-  async save(body: AsyncIterable<Uint8Array>): Promise<string> {
+  async save(body: AsyncIterable<Uint8Array>, awaited: readonly string[] = []): Promise<string> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 })
-    await this.sweep()
+    await this.sweep(awaited)
     const id = randomBytes(16).toString('hex')
     await replaceFile(
       this.#pathOf(id),
@@ -48,8 +48,10 @@ export class Uploads {
     await rm(this.#pathOf(id), { force: true })
   }
 
-  async sweep(): Promise<void> {
+  /** @param awaited the uploads of roll-outs under way, which may pull images for a long time first */
+  async sweep(awaited: readonly string[] = []): Promise<void> {
     for (const name of await namesIn(this.#folder)) {
+      if (awaited.includes(name)) continue
       const stats = await unlessAbsent(stat(`${this.#folder}/${name}`))
       if (stats !== undefined && Date.now() - stats.mtimeMs > AGE_MS_MAX)
         await rm(`${this.#folder}/${name}`, { force: true })

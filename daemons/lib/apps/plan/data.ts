@@ -2,13 +2,14 @@
 
 import { volumeOf } from '../archive/manifest.ts'
 import type { DataMount, Home } from '../head.ts'
-import { lastMounts, mountsOf } from '../mounted.ts'
+import { isOnlyRead, lastMounts, mountsOf } from '../mounted.ts'
 import { dataFolder } from '../names.ts'
-import { keyOf, type Revision } from '../revision.ts'
+import { type Datum, keyOf, type Revision } from '../revision.ts'
 import { judge, type Scene, type Verdict } from '../rollout/data.ts'
 import { type AppState, type FleetView, unitsByService } from '../rollout/view.ts'
 import type { Change, DeployBody } from '../shapes.ts'
 import { holdsState, isWithin } from '../translate/paths.ts'
+import { isAppPath } from '../translate/system.ts'
 
 /** `Loss` is data that a service would start without. */
 interface Loss {
@@ -25,8 +26,15 @@ export function planData(
   home: Home | undefined,
   { abandon = [], send = [], start }: DeployBody,
 ): { changes: Change[]; refusals: string[] } {
-  const scene = { revision, before: lastMounts(app), now: mountsOf(revision), made: app.head.made }
-  const changes: Change[] = []
+  const now = mountsOf(revision)
+  const unlisted = revision.data.map(keyOf).filter(key => isAppPath(key) && !app.head.made.includes(key))
+  // An earlier release kept no record of such a path if it was only read. It is not new, and hides no data.
+  const made = [...app.head.made, ...unlisted.filter(key => isOnlyRead(now, key))]
+  const scene = { revision, before: lastMounts(app), now, made }
+  // No service changes when such a path becomes data, and a plan without a change would not be deployed.
+  const changes: Change[] = unlisted
+    .filter(key => mountsOf(app.revisions.get(app.head.good)).some(one => one.key === key))
+    .map(key => ({ sign: '+', name: 'data', detail: `${key}, as it is on the home` }))
   const refusals: string[] = []
   // The user has said what all data starts with, and `planHome` checks that.
   if (start !== undefined) return { changes, refusals }
@@ -106,14 +114,18 @@ function leftBehind(
 
 /** `twinNotes` warns a new app that looks like another: Compose names an app after its folder, which may be renamed. */
 export function twinNotes(revision: Revision, apps: readonly AppState[]): string[] {
+  // A volume with a fixed name, or a host path, may hold data already. So may one whose name two apps arrive at.
+  const isNew = (datum: Datum): boolean =>
+    !apps.some(({ head }) => head.made.includes(keyOf(datum))) &&
+    (datum.kind === 'volume'
+      ? datum.name.startsWith(`${revision.app}_`) && !datum.isExternal && datum.options === undefined
+      : isWithin(datum.path, dataFolder(revision.app)))
+  const data = revision.data.every(isNew) ? ', with new data' : ''
   const mounts = mountsOf(revision).filter(({ kind }) => kind === 'data')
   const isTwin = (had: DataMount[]): boolean =>
     mounts.length > 0 &&
     mounts.every(now => had.some(old => old.service === now.service && old.target === now.target))
   return apps
     .filter(app => app.name !== revision.app && isTwin(lastMounts(app)))
-    .map(
-      ({ name }) =>
-        `${revision.app} is a new app, with new data. If you mean the app ${name}, add -p ${name}`,
-    )
+    .map(({ name }) => `${revision.app} is a new app${data}. If you mean the app ${name}, add -p ${name}`)
 }

@@ -3,10 +3,13 @@
 import { hasMetadata } from '../../fleet/architecture.ts'
 import { isWithin, matchArchive, parseManifest } from '../archive/manifest.ts'
 import type { Home } from '../head.ts'
+import { isOnlyRead, mountsOf, withAppPaths } from '../mounted.ts'
 import { dataFolder } from '../names.ts'
-import { keyOf, type Revision } from '../revision.ts'
+import { type Datum, keyOf, type Revision } from '../revision.ts'
 import { type AppState, type FleetView, stateOf, unitsByService } from '../rollout/view.ts'
 import type { Change, DeployBody } from '../shapes.ts'
+import { isAppPath } from '../translate/system.ts'
+import { tiesOf } from '../translate/ties.ts'
 
 export type HomeWish = Pick<DeployBody, 'home' | 'start' | 'archive'>
 
@@ -95,7 +98,7 @@ function chooseHome(
 }
 
 function moveProblem(
-  { name, head }: AppState,
+  { name, head, revisions }: AppState,
   revision: Revision,
   home: Home,
   start: HomeWish['start'],
@@ -116,8 +119,12 @@ function moveProblem(
       ? `--restore: it never writes over data, and ${name} uses its own. To lose that, run fleetctl undeploy --delete-data ${name}`
       : undefined
   }
+  // An earlier release did not record a path like /etc/ntfy in `made`.
+  const hasFiles =
+    withAppPaths(head, revisions.get(head.good)).made.length > 0 ||
+    head.mounts?.some(({ key }) => isAppPath(key))
   const isRunning = view.machines.has(old.id) && head.phase !== 'removed'
-  const lacksStart = start === undefined && head.made.length > 0
+  const lacksStart = start === undefined && hasFiles
   if (!isRunning && !lacksStart) return undefined
   const steps = [
     ...(isRunning ? [`run fleetctl undeploy ${name}, which keeps the data`] : []),
@@ -127,10 +134,18 @@ function moveProblem(
 }
 
 /** These lie on one machine that only the user knows. */
-function boundData({ app, data }: Revision): string[] {
-  return data
-    .filter(datum => (datum.kind === 'volume' ? datum.isExternal : !isWithin(datum.path, dataFolder(app))))
-    .map(
-      datum => `${keyOf(datum)}: it belongs to one machine, and there are several. Name it by --home MACHINE`,
-    )
+function boundData(revision: Revision): string[] {
+  const { app, data, services } = revision
+  const isBound = (datum: Datum): boolean => {
+    if (datum.kind === 'volume') return datum.isExternal || datum.options?.device !== undefined
+    // An app can begin its own log on any machine.
+    if (isWithin(datum.path, '/var/log')) return isOnlyRead(mountsOf(revision), datum.path)
+    return !isWithin(datum.path, dataFolder(app))
+  }
+  const things = services
+    .flatMap(service => (service.isAtHome ? tiesOf(service, services) : []))
+    .flatMap(({ thing, isGiven }) => (isGiven ? thing : []))
+  return [...new Set([...data.filter(isBound).map(keyOf), ...things])].map(
+    thing => `${thing}: it belongs to one machine, and there are several. Name it by --home MACHINE`,
+  )
 }

@@ -306,7 +306,7 @@ t.test('a rollback makes no data, and drops none unasked', async t => {
 })
 
 t.test('a service that wrote to its machine gets that machine as its home', async t => {
-  const services = db(bind('/etc/keys', '/keys'))
+  const services = db(bind('/etc/docker', '/keys'))
   const cluster = running(services)
   for (const home of [undefined, 'core-2'])
     t.match(refusals(plan(cluster, services, { home })), /add --home core-1;/)

@@ -19,8 +19,10 @@ import { changesBetween } from './changes.ts'
 import { missingChoices } from './choices.ts'
 import { planData, twinNotes } from './data.ts'
 import { differenceNotes } from './differences.ts'
-import { planHome } from './home.ts'
+import { machinesNamed, planHome } from './home.ts'
 import { clashes, needsProxy, orderChanges, type Proxies, proxyRemarks } from './ingress.ts'
+import { planSharing } from './sharing.ts'
+import { spreadNotes, spreadServices } from './spread.ts'
 
 /** `Cluster` is all that a plan must know besides the request. */
 export interface Cluster {
@@ -82,7 +84,12 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   const home = planHome(app, revision, touched, view, request)
   const data = app && planData(app, revision, view, home.home ?? app.head.home, request)
   const made = home.isFresh ? [] : (app?.head.made ?? [])
-  const reminders = unusedSources(request.project, revision, made)
+  const sharing = planSharing(revision, cluster, home, request.share)
+  const reminders = [
+    ...unusedSources(request.project, revision, made),
+    ...sharing.notes,
+    ...spreadNotes(app, revision, view),
+  ]
   const changes = [
     ...changesBetween(app?.revisions.get(app.head.good), revision, touched),
     ...home.changes,
@@ -116,15 +123,17 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
       ...takenNames(revision, app, view),
       ...home.refusals,
       ...(data?.refusals ?? []),
+      ...sharing.refusals,
       ...forgottenHomes(revision, cluster),
     ],
     seeds: request.start === 'restore' ? [] : seedsOf(request, revision, made),
   }
-  return body.refusals.length > 0 ? { body } : { body, revision, ...(home.home && { home: home.home }) }
+  if (body.refusals.length > 0) return { body }
+  return { body, revision: sharing.revision, ...(home.home && { home: home.home }) }
 }
 
 function translated(
-  { project, choices: changes, send = [], emptyData = [] }: DeployBody,
+  { project, choices: changes, send = [], emptyData = [], home }: DeployBody,
   { app, apps, view }: Cluster,
   images: Images,
 ): Translation {
@@ -141,6 +150,7 @@ function translated(
       apps.flatMap(other => (other.name === project.name ? [] : (runningOf(other) ?? []))),
     ),
     machines: [...view.machines.values()],
+    spread: spreadServices(app, view, home === undefined ? app?.head.home : machinesNamed(view, home)[0]),
     dataKeys,
     send,
     emptyData,

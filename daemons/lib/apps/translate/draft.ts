@@ -82,6 +82,8 @@ export interface Draft {
   volumes: Map<string, Volume>
   /** The `keyOf` of each datum that a global service has on each machine. */
   localData: Set<string>
+  /** The things of one machine that keep it at home. */
+  ties?: string[]
 }
 
 /** `newDraft` returns a service without keys, which has Compose's defaults. */

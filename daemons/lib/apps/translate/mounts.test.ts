@@ -203,5 +203,12 @@ t.test('the writers and readers of a path of the system live at home', async t =
     revision.services.filter(one => one.isAtHome).map(one => `${one.name} ${one.stopsFirst}`),
     ['a ', 'b it has data', 'c it has data'],
   )
-  t.match(notes, [/^b lives at the app's home.*not exported/])
+  t.strictSame(
+    revision.data.map(({ path }) => path),
+    ['/etc/keys', '/etc/keys/live', '/var/log/c'],
+  )
+  t.match(notes, [
+    /^paths that the system lacks are data.* \(\/etc\/keys\/live, \/etc\/keys, \/var\/log\/c\)$/,
+  ])
+  t.match(translationOf({ f: writes('/etc/docker') }).notes, [/^f lives at the app's home.*not exported/])
 })

@@ -6,6 +6,7 @@ import { DOCKER_NAME } from './networks.ts'
 import { cleanPath, holdsState, homePathOf, isDockerSocket, isMachinePath, isWithin } from './paths.ts'
 import { claimTarget, dataChoices, send, shownPath } from './sent.ts'
 import { sourceAt } from './source.ts'
+import { isAppPath } from './system.ts'
 
 /** The content of these volumes is not on the machine's disk. */
 const NO_DATA_TYPES = /^(nfs4?|cifs|smb3|tmpfs)$/
@@ -248,12 +249,21 @@ function bindMachinePath(mount: Field, draft: Draft, path: string): void {
   const isWritable = !mount.get('read_only').flag()
   const isState = holdsState(path) && !draft.isGlobal
   if (isState) draft.context.systemPaths?.push({ service: draft.name, path, isWritable })
-  if (isState && isWritable)
+  const isSpread = !isWritable && draft.context.input.spread?.get(draft.name)?.includes(path) === true
+  if (isAppPath(path) && !draft.isGlobal && !isSpread) {
+    // It may be a file. Only a missing one is made, and that becomes a folder, as under Compose.
+    addDatum(draft, { kind: 'folder', path, source: path })
+    mount.report.noteFor(
+      path,
+      "paths that the system lacks are data on the app's home: nothing is sent there, and they are backed up and moved",
+    )
+  } else if (isState && isWritable)
     mount.report.note(
       `${draft.name} lives at the app's home, because it can write to that machine's ${path}. The path is not sent, and not exported: use a volume to have it exported, or add :ro`,
     )
   else if (!USUAL_MACHINE_PATH.test(path))
     mount.report.noteFor(path, "paths of the system are the machine's own, and are not sent")
+  // Data stays in `Binds` too, since another request would restart services that run. Each start checks that it exists.
   bind(mount, draft, path, MACHINE_FILE.test(path), true)
 }
 

@@ -3,7 +3,29 @@ import type { Image, Route, Service } from '../revision.ts'
 import { usesWrittenPath } from './binds.ts'
 import type { Draft } from './draft.ts'
 import { isMapping, own } from './field.ts'
+import { tiesOf } from './ties.ts'
 import { LIGHT_ATTACH, unitTextOf } from './unit-text.ts'
+
+/** `settleTies` keeps each service at home that needs a thing of one machine, and says why. */
+export function settleTies(drafts: readonly Draft[]): void {
+  const requests = drafts.map(draft => ({
+    name: draft.name,
+    container: containerOf(draft, imageOf(draft)),
+    data: [...draft.data],
+    volumes: [],
+  }))
+  for (const [at, draft] of drafts.entries()) {
+    if (draft.isGlobal) continue
+    const { input, report } = draft.context
+    draft.ties = tiesOf(requests[at]!, requests)
+      .map(({ thing }) => thing)
+      .filter(thing => !input.spread?.get(draft.name)?.includes(thing))
+    if (draft.ties.length > 0)
+      report.note(
+        `${draft.name} lives at the app's home, because it needs that machine's ${draft.ties.join(', ')}`,
+      )
+  }
+}
 
 /** `serviceOf` finishes a draft, once the whole app has been read. `names` are those of all services. */
 export function serviceOf(
@@ -14,7 +36,8 @@ export function serviceOf(
 ): Service {
   const { input, isAllAtHome } = draft.context
   const image = imageOf(draft)
-  const isAtHome = !draft.isGlobal && (isAllAtHome || draft.data.size > 0 || usesWrittenPath(draft))
+  const isTied = draft.data.size > 0 || usesWrittenPath(draft) || (draft.ties ?? []).length > 0
+  const isAtHome = !draft.isGlobal && (isAllAtHome || isTied)
   const routed = routes.filter(route => route.service === draft.name).map(route => route.target)
   const service: Service = {
     name: draft.name,
@@ -82,8 +105,11 @@ function isOnlyOnLoopback({ ports, tcpTargets }: Draft): boolean {
 }
 
 function stopsFirst(draft: Draft): string {
-  const writes = draft.context.systemPaths?.some(one => one.service === draft.name && one.isWritable)
-  if ((writes || draft.data.size + draft.localData.size > 0) && draft.order !== 'start-first')
+  const paths = draft.context.systemPaths?.filter(one => one.service === draft.name) ?? []
+  const writes = paths.some(one => one.isWritable)
+  // Two versions can read one configuration below /etc.
+  const data = [...draft.data].filter(key => !paths.some(({ path }) => path === key))
+  if ((writes || data.length + draft.localData.size > 0) && draft.order !== 'start-first')
     return 'it has data'
   if (draft.bindings.size > 0) return 'Docker publishes its ports'
   if (draft.networkMode === 'host') return "it has the host's network"

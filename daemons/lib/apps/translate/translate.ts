@@ -11,11 +11,11 @@ import { settleImages } from './images.ts'
 import { linkServices } from './links.ts'
 import { addImageVolumes } from './mounts.ts'
 import { DOCKER_NETWORKS, settleNames } from './networks.ts'
-import { cleanPath, isWithin } from './paths.ts'
+import { cleanPath, isMachinePath, isWithin } from './paths.ts'
 import { portsOf, routesOf } from './ports.ts'
 import { Report } from './report.ts'
 import { addMountPoints, checkSentSize } from './sent.ts'
-import { serviceOf } from './service.ts'
+import { serviceOf, settleTies } from './service.ts'
 import { INSTANCES_MAX, readService } from './service-keys.ts'
 
 export const SERVICES_MAX = 100
@@ -62,11 +62,13 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   const networks = [...drafts.values()].map(settleNames)
   const routes = routesOf(context, drafts)
   const ports = portsOf(context, drafts, routes)
+  settleTies([...drafts.values()])
   const names = [...drafts.keys()]
   const services = [...drafts.values()].map((draft, at) => serviceOf(draft, networks[at]!, routes, names))
   const data = [...context.data.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
+  const sources = data.flatMap(datum => (datum.kind === 'volume' ? [] : datum.source))
   for (const path of choices.data)
-    if (!data.some(datum => datum.kind !== 'volume' && isWithin(datum.source, path)))
+    if (!sources.some(source => isWithin(source, path) && !isMachinePath(source, project.folder)))
       report.note(`--data ${path} has no effect: it must name the source of a mount, or a folder above one`)
 
   const atHome = services.filter(service => service.isAtHome).map(service => drafts.get(service.name)!)

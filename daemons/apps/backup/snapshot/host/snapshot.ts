@@ -9,7 +9,7 @@ import { lockFile } from '#lib/host/flock.ts'
 import { runTool, tryTool } from '#lib/host/run.ts'
 import { Turns } from '#lib/turns.ts'
 import { chooseSize, declined, FREE_BYTES_MIN } from '../extents.ts'
-import { mountOf, placeOn } from '../mounts.ts'
+import { mountOf, placeOn, upperPathOf } from '../mounts.ts'
 import { isValidStatus, linearTable, originTable, snapshotTable } from '../tables.ts'
 import {
   createDevice,
@@ -158,7 +158,10 @@ class Snapshot implements StateSnapshot {
   async #place(path: string): Promise<ReturnType<typeof placeOn>> {
     const real = await unlessAbsent(realpath(path))
     if (real === undefined) return { kind: 'elsewhere' }
-    return placeOn(await readMounts(), this.#devices.origin.number, real)
+    const mounts = await readMounts()
+    const upper = upperPathOf(mounts, real)
+    const isUpper = upper !== undefined && (await isThere(upper))
+    return placeOn(mounts, this.#devices.origin.number, isUpper ? upper : real)
   }
 
   /** The machine's own data matters more than a copy of it. The mounts stay, and give errors. */
