@@ -1,3 +1,4 @@
+import { ORLOP_VERSION } from '../version.ts'
 import type { Programs } from './programs.ts'
 
 /** The binary's JavaScript: the text of each bundle by its name, and the script that starts one of them. */
@@ -29,6 +30,17 @@ const lateRequire = id => !late.has(id) ? require(id) : Object.create(new Proxy(
   },
 }))`
 
+/** These programs answer `--version` as their originals do, because tools read that. */
+const IMITATIONS = 'coreos-cloudinit etcd etcdctl etcdutl fleetctl fleetd locksmithctl locksmithd'.split(' ')
+
+/** The commit is read from the system, because a binary that had it would have to be packed again after each commit. */
+const PRINT_VERSION = `let system = ''
+  try {
+    system = require('node:fs').readFileSync('/usr/lib/os-release', 'utf8')
+  } catch {}
+  const commit = /^ORLOP_COMMIT=(.+)$/m.exec(system)?.[1].replace('-', ', ') ?? 'unknown'
+  process.stdout.write(name + ' of Orlop ${ORLOP_VERSION} (commit ' + commit + ')\\n')`
+
 /** `groupPrograms` returns the programs of each bundle. Names of one module share a bundle, named after the first. */
 export function groupPrograms(programs: Programs): Map<string, Programs> {
   const sorted = [...programs].sort(([a], [b]) => (a < b ? -1 : 1))
@@ -49,9 +61,12 @@ const called = require('node:path').basename(process.argv0)
 // Called by the binary's own name, the first word is the program.
 const name = bundles.has(called) ? called : (process.argv[2] ?? '')
 const bundle = bundles.get(name)
+const words = process.argv.slice(bundles.has(called) ? 2 : 3).join(' ')
 if (bundle === undefined) {
   process.stderr.write('orlop: ' + (name === '' ? 'no program named' : 'no program ' + name) + '; it holds: ' + [...bundles.keys()].sort().join(', ') + '\\n')
   process.exitCode = 2
+} else if (/^--?version$/.test(words) && !${JSON.stringify(IMITATIONS)}.includes(name)) {
+  ${PRINT_VERSION}
 } else {
   const { getRawAsset } = require('node:sea')
   const filename = bundle + '.cjs'

@@ -30,7 +30,10 @@ t.test('the server with most memory builds, and the next one after it', async t 
   world.at(2).isDead = true
   await remove(await world.session(), 'core-02', SURE)
   t.strictSame([holders(world), world.keys], [[4], 2], "the dead one's keys are revoked")
-  t.equal(world.log.at(-1), '203.0.113.4 starting the builder')
+  t.equal(
+    world.log.findLast(line => !line.endsWith(' survey')),
+    '203.0.113.4 starting the builder',
+  )
 })
 
 t.test('servers that are too small are refused before anything is erased', async t => {

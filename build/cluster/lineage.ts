@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto'
 import { printable } from '#lib/printable.ts'
+import { describeOrlop, type OrlopVersion } from '../version.ts'
 
 /** The files that make up a cluster, by their paths in its folder. */
 export type Files = Readonly<Record<string, string>>
@@ -14,7 +15,15 @@ export interface Applied {
   by: string
   at: string
   files: Files
+  /** The newest Orlop that the cluster has been given, from 0.5.0 on. */
+  orlop?: OrlopVersion
 }
+
+/**
+ * An entry among a record's files that no folder has. Release 9600a615 compares no versions where it builds by itself, but
+ * it refuses a record that its folder has not seen, and prints this entry as the difference. Newer ones leave it out.
+ */
+const ORLOP_ENTRY = 'Orlop'
 
 export const HISTORY_FILE = 'applied'
 /** An attempt that reached no machine adds a line too. */
@@ -28,13 +37,23 @@ export function revisionOf({ serial, files }: Pick<Applied, 'serial' | 'files'>)
 }
 
 function digestOf(files: Files): string {
-  const sorted = Object.entries(files).sort(([a], [b]) => (a < b ? -1 : 1))
+  const sorted = Object.entries(files)
+    .filter(([path]) => path !== ORLOP_ENTRY)
+    .sort(([a], [b]) => (a < b ? -1 : 1))
   return createHash('sha256').update(JSON.stringify(sorted)).digest('hex').slice(0, 32)
 }
 
 /** `newest` returns the record with the highest serial. A machine that was away has an older one. */
 export function newest(records: readonly (Applied | undefined)[]): Applied | undefined {
-  return records.reduce((best, one) => ((one?.serial ?? 0) > (best?.serial ?? 0) ? one : best), undefined)
+  // Such a machine may also have missed `withOrlop`, which keeps the serial.
+  const rank = (one: Applied | undefined) => (one?.serial ?? 0) * 2 + Number(one?.orlop !== undefined)
+  return records.reduce((best, one) => (rank(one) > rank(best) ? one : best), undefined)
+}
+
+/** `withOrlop` names the cluster's Orlop in a record. Its revision stays, so the folder has nothing to commit. */
+export function withOrlop(record: Applied, orlop: OrlopVersion): Applied {
+  const advice = `the cluster has Orlop ${describeOrlop(orlop)}, and yours is older: upgrade it, and do not overrule`
+  return { ...record, files: { ...record.files, [ORLOP_ENTRY]: advice }, orlop }
 }
 
 /** `descends` tells whether a folder has seen the record, or is equal to it. */
@@ -49,7 +68,9 @@ export function descends(
 /** `nextRecord` returns the record for these files: the last one, unless they differ from it. */
 export function nextRecord(files: Files, last: Applied | undefined, by: string, nowMs: number): Applied {
   if (last !== undefined && digestOf(files) === digestOf(last.files)) return last
-  return { format: 1, serial: (last?.serial ?? 0) + 1, by, at: new Date(nowMs).toISOString(), files }
+  const serial = (last?.serial ?? 0) + 1
+  const next: Applied = { format: 1, serial, by, at: new Date(nowMs).toISOString(), files }
+  return last?.orlop ? withOrlop(next, last.orlop) : next
 }
 
 /** `withRevision` adds a record to a history. */
@@ -61,6 +82,7 @@ export function withRevision(history: readonly string[], record: Applied): strin
 export function differences(record: Files, folder: Files): string[] {
   const paths = [...new Set([...Object.keys(record), ...Object.keys(folder)])].sort()
   const lines = paths.flatMap(path => {
+    if (path === ORLOP_ENTRY) return []
     const [old, now] = [record, folder].map(files => new Set((files[path] ?? '').split('\n')))
     const only = (one: Set<string>, other: Set<string>, sign: string) =>
       [...one.difference(other)].flatMap(line =>

@@ -2,8 +2,9 @@
 
 import type { Arch } from '#lib/architecture.ts'
 import type { Report } from '#lib/fixes/report.ts'
-import { compareVersions } from '../../update-engine/release/version.ts'
+import { compareVersions, VERSION } from '../../update-engine/release/version.ts'
 import { DAY_MS } from '../release/time.ts'
+import type { OrlopVersion } from '../version.ts'
 import { windowOf } from './settings.ts'
 
 export const ORDER_FILE = 'builder.json'
@@ -27,8 +28,8 @@ export interface Order {
   /** The version of the root document, and a hash of the cluster's other files that the builder has. */
   root: number
   files: string
-  /** The Orlop that builds. `date` is that of its lock. */
-  orlop: { hash: string; version: string; date: number }
+  /** The Orlop that builds. `date` is that of its lock. One from before 0.5.0 has neither a commit nor its date. */
+  orlop: { hash: string; version: string; date: number } & Partial<OrlopVersion>
   /** It changes with all of the above, and when a person asks for a run. The next run then compares the whole system. */
   stamp: string
   /** The release for this stamp is not rehearsed. */
@@ -76,16 +77,41 @@ export function patienceOf(window: string): number {
   return PATIENCE_MS + (/^[A-Z]/.test(window) ? 6 * DAY_MS : 0)
 }
 
-type Age = Omit<Order['orlop'], 'hash'>
+type Age = Partial<OrlopVersion> & { version: string; date?: number }
 
-/** `isOlderOrlop` goes by the lock's date where the versions are equal, as those of two checkouts often are. */
+/** `isOlderOrlop` goes by the version, then by the commit's date, and at last by the lock's. */
 export function isOlderOrlop(one: Age, other: Age): boolean {
-  return (compareVersions(one.version, other.version) || one.date - other.date) < 0
+  // Before 0.5.0 the version was 0.1.0, or whatever its user had written into package.json.
+  const isNumbered = ({ commitDate }: Age) => Number(commitDate !== undefined)
+  const order =
+    isNumbered(one) - isNumbered(other) ||
+    compareVersions(one.version, other.version) ||
+    (one.commitDate ?? 0) - (other.commitDate ?? 0) ||
+    (one.date === undefined || other.date === undefined ? 0 : one.date - other.date)
+  return order < 0
+}
+
+/** `newestOrlop` takes what machines have said, and leaves out damaged entries and those from before 0.5.0. */
+export function newestOrlop(all: readonly (Age | undefined)[]): OrlopVersion | undefined {
+  let newest: OrlopVersion | undefined
+  for (const one of all) {
+    if (typeof one?.commitDate !== 'number' || !VERSION.test(one.version)) continue
+    const { version, commit, commitDate } = one
+    if (newest === undefined || isOlderOrlop(newest, one))
+      newest = { version, ...(typeof commit === 'string' && { commit }), commitDate }
+  }
+  return newest
 }
 
 /** `memoryOfOrlop` returns the fields by which a report remembers the Orlop of the newest release. */
-export function memoryOfOrlop({ version, date }: Age): { orlop: string; orlopDate: string } {
-  return { orlop: version, orlopDate: String(date) }
+export function memoryOfOrlop({ version, date, commit = 'unknown', commitDate }: Age): {
+  orlop: string
+  orlopDate: string
+  orlopCommit?: string
+  orlopCommitDate?: string
+} {
+  const ofCommit = commitDate !== undefined && { orlopCommit: commit, orlopCommitDate: String(commitDate) }
+  return { orlop: version, orlopDate: String(date), ...ofCommit }
 }
 
 /** `firstReport` is that of a builder that has not run yet. @param isBuilt the newest release is of this very order */

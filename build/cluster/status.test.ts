@@ -14,6 +14,7 @@ const settings = { ...newSettings('0123456789abcdef'), updateServer: 'core-01', 
 const holding = (...holders) => ({ node: { value: JSON.stringify({ holders }) } })
 const WELL = {
   version: '1.0.0',
+  orlop: 'ORLOP_VERSION=0.5.0\nORLOP_COMMIT=0123456789ab\nORLOP_COMMIT_DATE=5\n',
   mesh: { secret: 'a'.repeat(64) },
   etcd: 'active',
   lock: holding(),
@@ -46,8 +47,18 @@ t.test('a roll-out in progress needs nobody', async t => {
     'core-01  10.0.0.1  healthy  member  1.0.0',
     'core-02  10.0.0.2  healthy  member  1.0.0, restarts into 1.0.1',
     'core-03  10.0.0.3  healthy  member  1.0.0',
+    'Orlop 0.5.0 (commit 0123456789ab): all machines',
     'reboot lock: core-02',
     'roll-out of 1.0.1: running',
+  ])
+})
+
+t.test('each Orlop is named with those who have it', async t => {
+  const order = { orlop: { version: '0.6.0', commit: `${'f'.repeat(40)}-modified`, commitDate: 6 } }
+  t.strictSame(lines({ order }, { orlop: '' }).slice(4, 7), [
+    'Orlop 0.5.0 (commit 0123456789ab): core-01',
+    'Orlop from before 0.5.0: core-02',
+    'Orlop 0.6.0 (commit ffffffffffff, modified): the builder',
   ])
 })
 
@@ -57,7 +68,7 @@ t.test('fixes that wait are listed, and need a person only when they are late', 
   })
   const release = { version: '1.0.1', madeAt: NOW - HOUR_MS }
   const fixes = [fixOf({ release: '1.0.1', cves: ['CVE-2026-1'], cveCount: 1 })]
-  t.strictSame(lines(told({ release, fixes }), { version: '1.0.1' }, {}).slice(5, -1), [
+  t.strictSame(lines(told({ release, fixes }), { version: '1.0.1' }, {}).slice(6, -1), [
     'The last run of the builder on core-01 ended at 02:00 UTC',
     'Release 1.0.1 was made at 13:00 UTC, and was rehearsed',
     '1 fix waits:',

@@ -5,7 +5,9 @@ import { DOCKER_ENV } from '#lib/mesh-files.ts'
 import { printable } from '#lib/printable.ts'
 import type { Status as AgentStatus } from '../../update-engine/agent/status.ts'
 import type { Group, Rollout } from '../../update-engine/server/api.ts'
+import { describeOrlop, type OrlopVersion } from '../version.ts'
 import { membersWanted } from './etcd.ts'
+import { newestOrlop } from './order.ts'
 import { after, jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
 import { REPORT_COMMAND } from './scripts/builder.ts'
 import { lockIdOf } from './scripts/members.ts'
@@ -22,6 +24,8 @@ export interface Status {
   rollout: Pick<Rollout, 'version' | 'state'> | null
   /** The builder's report; null without a builder. */
   builder: Omit<Report, 'memory'> | null
+  /** The Orlop that builds the next release; null without a builder, or for one from before 0.5.0. */
+  builderOrlop?: OrlopVersion | null
   /** The fixes that some machine lacks. */
   waiting: Fix[]
   /** Each of them needs a person. */
@@ -33,7 +37,10 @@ interface MachineStatus {
   name: string
   address: string
   state: 'healthy' | 'unhealthy' | 'unreachable'
+  /** That of its release. */
   version: string | null
+  /** The Orlop that has built this release; null if it is from before 0.5.0, or the machine is unreachable. */
+  orlop?: OrlopVersion | null
   etcd: 'member' | 'learner' | 'proxy' | null
   /** The version that is installed, and waits for a restart. */
   waiting: string | null
@@ -76,6 +83,7 @@ export function statusOf(
       address,
       state: seen === undefined ? 'unreachable' : own.length > 0 ? 'unhealthy' : 'healthy',
       version: seen?.version ?? null,
+      orlop: seen?.orlop ?? null,
       etcd:
         speaker === undefined
           ? null
@@ -113,6 +121,7 @@ export function statusOf(
         : holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
     rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,
     ...fixes,
+    builderOrlop: newestOrlop(cluster.map(({ seen }) => seen?.order?.orlop)) ?? null,
     problems: problems.map(printable),
     notes: notesOf(settings, differing),
   }
@@ -194,6 +203,19 @@ function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Survey
   ]
 }
 
+function orlopLines({ machines, builderOrlop }: Status): string[] {
+  const groups = Map.groupBy(
+    machines.filter(({ version }) => version !== null),
+    ({ orlop }) => (orlop ? describeOrlop(orlop) : 'from before 0.5.0'),
+  )
+  const lines = [...groups].map(([orlop, group]) => {
+    const names = group.length === machines.length ? 'all machines' : group.map(({ name }) => name).join(', ')
+    return `Orlop ${orlop}: ${names}`
+  })
+  const next = builderOrlop && describeOrlop(builderOrlop)
+  return next && !groups.has(next) ? [...lines, `Orlop ${next}: the builder`] : lines
+}
+
 /** `statusLines` writes a status for people. */
 export function statusLines(status: Status, nowMs: number): string[] {
   const { machines, lock, rollout, builder, problems, notes } = status
@@ -215,6 +237,7 @@ export function statusLines(status: Status, nowMs: number): string[] {
         .join('  ')
         .trimEnd(),
     ),
+    ...orlopLines(status),
     `reboot lock: ${lock === null ? 'unknown' : lock.join(', ') || 'free'}`,
     ...(rollout === null ? [] : [`roll-out of ${rollout.version}: ${rollout.state}`]),
     ...(builder === null

@@ -2,6 +2,7 @@
 
 import { printable } from '#lib/printable.ts'
 import { addressFamily } from '../../daemons/cloudinit/source/address.ts'
+import { type OrlopVersion, readOrlopVersion } from '../version.ts'
 import { ETCD_SETTINGS, isMemberSettings, type Member, type Node } from './etcd.ts'
 import { decodeIdentity, IDENTITY_FILE, type Identity } from './identity.ts'
 import { type Applied, newest } from './lineage.ts'
@@ -16,6 +17,8 @@ export interface Seen {
   identity: Identity | undefined
   bootId: string
   version: string
+  /** The Orlop that has built its system, from 0.5.0 on. */
+  orlop?: OrlopVersion | undefined
   userData: string
   /** The secret of its user-data, with which it joined. Absent until it is configured. */
   secret: string | undefined
@@ -53,6 +56,7 @@ export const SURVEY_COMMANDS = {
   identity: `cat ${IDENTITY_FILE}`,
   bootId: 'cat /proc/sys/kernel/random/boot_id',
   version: '. /etc/os-release && echo "$VERSION_ID"',
+  orlop: 'grep ^ORLOP_ /etc/os-release',
   userData: `cat ${USER_DATA_FILE}`,
   mesh: 'cat /etc/orlop/mesh.json',
   record: `cat ${RECORD_FILE}`,
@@ -89,6 +93,7 @@ export function readSurvey(output: string): Seen {
     identity: decodeIdentity(sections.identity),
     bootId: (sections.bootId ?? '').trim(),
     version: reportedVersion(sections.version),
+    orlop: readOrlopVersion(sections.orlop),
     userData: sections.userData ?? '',
     secret: /^[0-9a-f]{64}$/.test(`${secret}`) ? secret : undefined,
     address: addressFamily(`${addresses?.[0]}`) === 4 ? addresses![0] : undefined,

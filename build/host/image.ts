@@ -33,6 +33,7 @@ import { signProgram } from '../secure-boot/program.ts'
 import { together } from '../together.ts'
 import { VARIANTS } from '../variants/host/read.ts'
 import { checkCanEncrypt, variantLock } from '../variants/lock.ts'
+import { orlopOfImage } from './commit.ts'
 import { holderOf } from './data.ts'
 import { checkFirmware } from './firmware.ts'
 import { type Inputs, readInputs } from './inputs.ts'
@@ -62,7 +63,7 @@ export interface BuildOptions {
   bothSlots?: boolean
   /** Each machine of the image encrypts STATE with its TPM at the first boot. */
   encryptsState?: boolean
-  /** The version of the image. Defaults to that of package.json. */
+  /** The version of the image. Defaults to that of the recipe, or `defaultImageVersion`. */
   version?: string | undefined
   /** The machines' architecture; by default that of `lock`, else the default one. */
   arch?: Arch | undefined
@@ -249,6 +250,7 @@ async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Pa
     sysctl: inputs.sysctl,
     accounts: inputs.accounts,
     recipe: inputs.recipe,
+    orlop: orlopOfImage(root),
     lock: { ...lock, groups: { ...lock.groups, root: packages.map(one => one.package.name) } },
     variant: inputs.variant,
     variantsFolder: join(holderOf(root, `${VARIANTS}/${inputs.variant?.add.files ?? ''}`), VARIANTS),

@@ -10,6 +10,7 @@ import { parseRecipe, type Recipe } from '../rootfs/recipe.ts'
 import { parseStrict } from '../rootfs/strict.ts'
 import { readVariant } from '../variants/host/read.ts'
 import { variantModules, variantRecipe } from '../variants/inputs.ts'
+import { defaultImageVersion } from '../version.ts'
 import { holderOf, readData } from './data.ts'
 
 /** The repository's configuration of an image, apart from the files of its root. */
@@ -18,7 +19,7 @@ export type Inputs = Awaited<ReturnType<typeof readInputs>>
 /**
  * Reads and validates all inputs before any slow step begins.
  *
- * @param version of the image; by default that of package.json
+ * @param version of the image; by default that of the recipe, or `defaultImageVersion`
  * @param variantId of a file in image/variants; absent: the default image
  * @throws UserError that names the file
  */
@@ -71,7 +72,7 @@ async function readAccounts(root: string): Promise<AccountsFile> {
 }
 
 function versionOf(text: string, file: string): string {
-  return parseStrict(text, file).text('version')
+  return defaultImageVersion(parseStrict(text, file).text('version'))
 }
 
 function bytesOf(text: string): Content {

@@ -28,7 +28,7 @@ t.test('a good recipe', async t => {
   })
 })
 
-t.test('without a version, images have that of package.json', async t => {
+t.test('without a version, images have the default one', async t => {
   t.equal(parse({ ...GOOD, version: undefined }).version, undefined)
 })
 

@@ -21,7 +21,7 @@ export interface Recipe {
   quick?: ErofsSettings
 }
 
-/** A recipe as written in its file: without a version, images have that of package.json. */
+/** A recipe as written in its file: without a version, images have the default one. */
 export type WrittenRecipe = Omit<Recipe, 'version'> & { version?: string }
 
 export interface ErofsSettings {

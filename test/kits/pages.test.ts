@@ -31,7 +31,7 @@ const env = {
 }
 /** Types a line in the checkout. */
 const type = async line => (await run('sh', ['-c', line], { cwd: ROOT, env, maxBuffer: 1 << 26 })).stdout
-const { version } = JSON.parse(await type('cat package.json'))
+const version = '0.1.0'
 
 for (const [line, file] of [
   [typed('vagrant.md', 'npm run orlop -- build --format ova'), 'VERSION.ova'],

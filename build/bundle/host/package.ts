@@ -5,7 +5,7 @@ import { join, relative } from 'node:path'
 import { build } from 'esbuild'
 import { ARCHS, nodePackage } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
-import { findCommit, PACKED_COMMIT } from '../../cli/host/version.ts'
+import { commitLines, PACKED_COMMIT } from '../../host/commit.ts'
 import { BUILD_PACKAGES, BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
@@ -37,7 +37,7 @@ try {
   const inputs = await bundleHost(work)
   await bundleFleetctl(join(work, 'fleetctl.cjs'))
   await writeFile(join(work, 'LICENSES.txt'), await noticesFor([...daemons.inputs, ...inputs], root))
-  await writeFile(join(work, PACKED_COMMIT), `${findCommit(root) ?? ''}\n`)
+  await writeFile(join(work, PACKED_COMMIT), commitLines(root))
   await writeFile(join(work, BUILD_PACKAGES), `${JSON.stringify(await lockedForBuilds())}\n`)
   await rm(out, { recursive: true, force: true })
   await rename(work, out)

@@ -14,7 +14,7 @@ import { findPassphrases, KEY_FLAGS } from './operator.ts'
 export const VERSION_FLAG = {
   type: 'string',
   value: 'X.Y.Z',
-  help: 'version of the image (default: from package.json)',
+  help: 'version of the image (default: 0.1.0)',
 } as const
 
 export const VARIANT_FLAG = {

@@ -47,7 +47,7 @@ export const extensionCommand: Command = {
     version: {
       type: 'string',
       value: 'X.Y.Z',
-      help: 'Orlop version to build it for (default: from package.json)',
+      help: 'version of the image to build it for (default: 0.1.0)',
       actions: ['build'],
     },
     arch: { ...ARCH_FLAG, actions: ['build'] },

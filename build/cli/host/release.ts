@@ -29,6 +29,7 @@ import { trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
 import { readVariant } from '../../variants/host/read.ts'
 import { takesExtensions } from '../../variants/variant.ts'
+import { defaultImageVersion } from '../../version.ts'
 import { type Arguments, type CliContext, type Command, type Plan, suggest, UsageError } from '../command.ts'
 import { formatBytes } from '../terminal.ts'
 import { ARCH_FLAG, archOption } from './arch.ts'
@@ -57,7 +58,7 @@ export const releaseCommand: Command = {
     version: {
       type: 'string',
       value: 'X.Y.Z',
-      help: 'version of the release (default: from package.json; with --refresh, the date)',
+      help: 'version of the release (default: 0.1.0; with --refresh, the date)',
     },
     refresh: {
       type: 'boolean',
@@ -304,5 +305,7 @@ async function versionsIn(publisher: Publisher): Promise<string[]> {
 }
 
 async function ownVersion(root: string): Promise<string> {
-  return parseStrict(await readData(root, 'package.json'), 'package.json').text('version')
+  return defaultImageVersion(
+    parseStrict(await readData(root, 'package.json'), 'package.json').text('version'),
+  )
 }

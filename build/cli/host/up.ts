@@ -317,7 +317,7 @@ class Start {
       )
     const kind = options.arch === DEFAULT_ARCH ? (shape.firmware ?? 'bios') : options.arch
     const at = member === undefined ? '' : ` at ${member.address}`
-    return `Machine ${name} is up${at}: Orlop ${boot.version}, slot ${boot.slot}, ${kind}, ${machine.accelerator}.`
+    return `Machine ${name} is up${at}: release ${boot.version}, slot ${boot.slot}, ${kind}, ${machine.accelerator}.`
   }
 }
 

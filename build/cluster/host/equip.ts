@@ -6,8 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pack as packTar } from 'tar-stream'
 import { UserError } from '#lib/errors.ts'
-import { lockPath } from '../../deb/lock.ts'
-import { readData } from '../../host/data.ts'
+import { describeOrlop } from '../../version.ts'
 import { canBuild, firstReport, isOlderOrlop, type Order, patienceOf, whyNoBuilder } from '../order.ts'
 import {
   DISMISS,
@@ -24,9 +23,10 @@ import { builderOf, decodeSettings, type Machine, SETTINGS_FILE, type Settings }
 import { answering, ETCD, lastRecord, type Seen, type Surveyed, speakerOf } from '../survey.ts'
 import { updateUrl } from '../user-data.ts'
 import { pull, push } from './mirror.ts'
+import { orlopHere, recordOrlop, whyTooOld } from './orlop.ts'
 import { type Archives, packFolder } from './pack.ts'
 import { updateServerOf } from './serve.ts'
-import { type Session, shown } from './session.ts'
+import { refuse, type Session, shown } from './session.ts'
 import { send } from './transfer.ts'
 
 export interface EquipWish {
@@ -58,6 +58,7 @@ export async function builderLines(session: Session, cluster: readonly Surveyed[
     } else if (seen.order === undefined) {
       if (!canBuild(seen.room))
         throw new UserError(whyNoBuilder(name), 'name another update-server, or "builder: here"')
+      refuse(whyTooOld(session, cluster))
       lines.push(`${name} builds the updates every night, and gets the keys that sign them.`)
     } else {
       await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
@@ -68,6 +69,17 @@ export async function builderLines(session: Session, cluster: readonly Surveyed[
   return lines
 }
 
+/** `orlopLine` says with which Orlop `update` builds. @throws UserError if only an older one could */
+export async function orlopLine(session: Session, cluster: readonly Surveyed[]): Promise<string> {
+  const name = builderOf(session.folder.settings)
+  const old = answering(cluster).find(({ machine }) => machine.name === name)?.seen.order?.orlop
+  const own = await orlopHere(session)
+  if (old !== undefined && isOlderOrlop(own, old))
+    return `${name} keeps its Orlop ${describeOrlop(old)}, because this computer has the older ${describeOrlop(own)}.`
+  refuse(whyTooOld(session, cluster))
+  return `${name ?? 'This computer'} builds with Orlop ${describeOrlop(own)}.`
+}
+
 /** `settleBuilder` does nothing that is done already. It needs the private keys only for a builder that lacks them. */
 export async function settleBuilder(
   session: Session,
@@ -75,12 +87,26 @@ export async function settleBuilder(
   wish: EquipWish = {},
 ): Promise<void> {
   const wanted = builderOf(session.folder.settings)
+  let isEquipped = false
   for (const { machine, seen } of answering(cluster)) {
     const shell = await session.reach.machine(machine)
-    if (machine.name === wanted) await equip(session, machine, seen, wish)
+    if (machine.name === wanted) isEquipped = await equip(session, cluster, { machine, seen }, wish)
     else if (seen.order !== undefined)
       await shown(session, `${machine.name}: removing the builder`, () => shell.run(DISMISS))
   }
+  // A new cluster has no record yet.
+  if (isEquipped && !wish.isFirst) await recordOrlop(session, cluster)
+}
+
+/** `whyNoNewBuilder` is `whyTooOld` if these settings need a new builder, since that gets this computer's Orlop. */
+export function whyNoNewBuilder(
+  session: Session,
+  cluster: readonly Surveyed[],
+  settings: Settings,
+): string[] {
+  return answering(cluster).some(({ machine, seen }) => machine.name === builderOf(settings) && !seen.order)
+    ? whyTooOld(session, cluster)
+    : []
 }
 
 /**
@@ -93,6 +119,7 @@ export async function replaceKeys(
   settings: Settings,
 ): Promise<void> {
   const { releases, reach } = session
+  refuse(whyNoNewBuilder(session, cluster, settings))
   for (const { machine, seen } of answering(cluster)) {
     if (seen.order === undefined) continue
     await (await reach.machine(machine)).run(STOP)
@@ -107,18 +134,19 @@ export async function replaceKeys(
     await (await reach.machine(speaker.machine)).run(FORGET_REPORT)
 }
 
+/** `equip` returns whether the builder has changed. */
 async function equip(
   session: Session,
-  machine: Machine,
-  { order: old }: Seen,
+  cluster: readonly Surveyed[],
+  { machine, seen: { order: old } }: { machine: Machine; seen: Seen },
   wish: EquipWish,
-): Promise<void> {
+): Promise<boolean> {
   const { progress, releases } = session
   await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
   const { fields, differs, archives } = await compare(session, machine, old, work.path)
-  if (!differs && wish.run === undefined) return
+  if (!differs && wish.run === undefined) return false
   const keys = old?.root === fields.root ? undefined : await releases.plainKeys()
-  const { orlop, program } = await chooseOrlop(session, old, wish, work.path)
+  const { orlop, program } = await chooseOrlop(session, cluster, old, wish, work.path)
   const order: Order = {
     ...fields,
     isQuick: wish.isQuick ?? old?.isQuick ?? false,
@@ -142,6 +170,7 @@ async function equip(
     // A builder that replaces another has fixes to catch up with.
     if (old === undefined && !wish.isFirst && wish.run === undefined) await shell.run(START)
   })
+  return true
 }
 
 async function compare({ folder }: Session, machine: Machine, old: Order | undefined, work: string) {
@@ -165,21 +194,22 @@ async function compare({ folder }: Session, machine: Machine, old: Order | undef
 }
 
 async function chooseOrlop(
-  { root, folder, progress, pack }: Session,
+  session: Session,
+  cluster: readonly Surveyed[],
   old: Order | undefined,
   { run }: EquipWish,
   work: string,
 ): Promise<{ orlop: Order['orlop']; program?: Archives }> {
   if (old !== undefined && run === undefined) return { orlop: old.orlop }
-  const { version } = JSON.parse(await readData(root, 'package.json'))
-  const { date } = JSON.parse(await readData(root, lockPath(folder.settings.architecture)))
-  if (old !== undefined && isOlderOrlop({ version, date }, old.orlop)) {
-    progress.note("The builder keeps its Orlop, which is newer than this computer's.")
+  const own = await orlopHere(session)
+  if (old !== undefined && isOlderOrlop(own, old.orlop)) {
+    session.progress.note("The builder keeps its Orlop, which is newer than this computer's.")
     return { orlop: old.orlop }
   }
-  const program = await pack(work)
+  refuse(whyTooOld(session, cluster), 'the builder was not changed')
+  const program = await session.pack(work)
   const hashes = Object.values(program).map(({ hash }) => hash)
-  const orlop = { hash: createHash('sha256').update(hashes.join()).digest('hex'), version, date }
+  const orlop = { hash: createHash('sha256').update(hashes.join()).digest('hex'), ...own }
   return orlop.hash === old?.orlop.hash ? { orlop } : { orlop, program }
 }
 

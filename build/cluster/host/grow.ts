@@ -12,6 +12,7 @@ import type { Found } from './look.ts'
 import { needDescent, record, survey, withLock } from './machines.ts'
 import { stepFor } from './members.ts'
 import { pull } from './mirror.ts'
+import { recordOrlop } from './orlop.ts'
 import { type Prepared, prepare, type Wishes } from './prepare.ts'
 import { updateServerOf } from './serve.ts'
 import { confirm, confirmAtTerminal, type Session } from './session.ts'
@@ -67,6 +68,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
     if (lastRecord(joined) === undefined)
       await settleBuilder(session, joined, { isQuick: options.isQuick, isFirst: true })
     await record(session, joined)
+    await recordOrlop(session, joined, cluster.length === 0)
   }
   if (speakerOf(cluster) === undefined) {
     await install()

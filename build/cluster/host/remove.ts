@@ -10,7 +10,7 @@ import { builderOf, type Machine, publicAddress, type Settings } from '../settin
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
-import { replaceKeys, settleBuilder } from './equip.ts'
+import { replaceKeys, settleBuilder, whyNoNewBuilder } from './equip.ts'
 import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
 import { settleMembers, stepFor } from './members.ts'
 import { stock } from './serve.ts'
@@ -74,6 +74,7 @@ export async function remove(session: Session, name: string, options: RemoveOpti
   refuse([
     ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),
     ...(options.losesData ? [] : whyHome(listing, machine, speaker.machine)),
+    ...(moves ? whyNoNewBuilder(session, cluster, settings) : []),
     ...(moves ? await mistakesIn(folder, settings, folder.logins) : []),
   ])
   const answers = answering(cluster).some(one => one.machine === machine)

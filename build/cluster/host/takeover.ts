@@ -140,7 +140,7 @@ async function jump(session: Session, target: Target, { version, wayBackMinutes 
     },
   ]
   await shell.run(CLEAR_JUMP)
-  await send(shell, cargo, `${machine.name}: sending Orlop ${version}`, progress)
+  await send(shell, cargo, `${machine.name}: sending release ${version}`, progress)
   return await shown(session, `${machine.name}: starting Orlop from memory`, async () => {
     const load = loadScript(target, { id, arch, logins: folder.logins, wayBackMinutes })
     const said = await shell.run(load).catch((error: unknown) => {

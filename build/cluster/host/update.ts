@@ -13,10 +13,11 @@ import { answering, type Surveyed } from '../survey.ts'
 import { type Offer, rolloutTarget, updateLines, windowWords } from '../update-plan.ts'
 import { commonVersion, reportedVersion, spentVersions } from '../versions.ts'
 import { type Builder, whyNotHere } from './builders.ts'
-import { builderLines, losesKeys, settleBuilder } from './equip.ts'
+import { builderLines, losesKeys, orlopLine, settleBuilder } from './equip.ts'
 import { builderFor } from './grow.ts'
 import { firstSurvey, needAnswer, needDescent, survey, withLock } from './machines.ts'
 import { pull, push } from './mirror.ts'
+import { recordOrlop } from './orlop.ts'
 import { buildMistakes } from './recipes.ts'
 import { CHANNEL } from './releases.ts'
 import { updateServerOf } from './serve.ts'
@@ -67,23 +68,22 @@ export async function update(session: Session, options: UpdateOptions): Promise<
     if (!(error instanceof UserError) || error instanceof Unreachable) throw error
     return undefined
   })
-  for (const line of updateLines(folder.settings, cluster, offer, options)) print(line)
+  const orlop = options.goesBack ? [] : [await orlopLine(session, cluster)]
+  for (const line of [...updateLines(folder.settings, cluster, offer, options), ...orlop]) print(line)
   if (!isHere && !options.goesBack) for (const line of await builderLines(session, cluster)) print(line)
   if (options.isDryRun) return
   await confirmAtTerminal(session, options.isSure)
   if (isHere) await releases.unlock()
   const version = await withLock(session, cluster, async () => {
-    // A colleague's command may have ended meanwhile, and the builder must not get an older folder.
-    needDescent(
+    // A colleague's command may have ended meanwhile, and the builder must not get an older folder or Orlop.
+    const now = await survey(
       session,
-      await survey(
-        session,
-        answering(cluster).map(({ machine }) => machine),
-      ),
+      answering(cluster).map(({ machine }) => machine),
     )
+    needDescent(session, now)
     await prepareUpdateServer(session, cluster)
     if (isHere) await releaseHere(session, cluster, server, options)
-    else if (!options.goesBack) await releaseThere(session, cluster, server, options)
+    else if (!options.goesBack) await releaseThere(session, now, needServer(session, now), options)
     const running = answering(cluster).map(({ seen }) => seen.version)
     return await rollOut(session, server, { goesBack: options.goesBack, shown: offer }, running)
   })
@@ -157,6 +157,7 @@ async function releaseHere(
     }
     // A machine that is away may run any of them.
     const spent = running.length < cluster.length ? [] : spentVersions(await releases.versions(), running)
+    await recordOrlop(session, cluster, true)
     await releases.offer(spent)
     await push(session, server, spent)
   } finally {

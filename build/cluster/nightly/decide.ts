@@ -10,6 +10,7 @@ import { compareNodeVersions } from '../../node/versions.ts'
 import type { Change } from '../../refresh/notes.ts'
 import { isFuture } from '../../release/clock.ts'
 import { DAY_MS, timeText } from '../../release/time.ts'
+import { describeOrlop } from '../../version.ts'
 import { isOlderOrlop, type Order } from '../order.ts'
 import { commonVersion, spentVersions } from '../versions.ts'
 
@@ -29,6 +30,9 @@ export type Memory = Partial<{
   node: string
   orlop: string
   orlopDate: string
+  /** That Orlop's commit and its date, from 0.5.0 on. */
+  orlopCommit: string
+  orlopCommitDate: string
   /** The time up to which the builder has seen all fixes. */
   seenAt: string
   /** The inputs of a release that has failed its rehearsal, and how. */
@@ -73,9 +77,13 @@ export function whyDowngrade(
   next: { orlop: Order['orlop']; node: string },
   here: readonly string[],
 ): string | undefined {
-  const { node, orlop, orlopDate }: Memory = memory ?? {}
-  if (orlop !== undefined && isOlderOrlop(next.orlop, { version: orlop, date: Number(orlopDate) })) {
-    const wanted = `${orlop} with a lock of ${timeText(Number(orlopDate) * 1000)}`
+  const { node, orlop, orlopDate, orlopCommit: commit, orlopCommitDate }: Memory = memory ?? {}
+  const dates = { date: Number(orlopDate), ...(orlopCommitDate && { commitDate: Number(orlopCommitDate) }) }
+  if (orlop !== undefined && isOlderOrlop(next.orlop, { version: orlop, ...dates })) {
+    const wanted =
+      commit === undefined
+        ? `${orlop} with a lock of ${timeText(Number(orlopDate) * 1000)}`
+        : describeOrlop({ version: orlop, commit })
     return `${builder} has an older Orlop than the last release, which has ${wanted}; run \`orlop cluster update\` with that or a newer one`
   }
   // A builder that has the release compares with its baseline, and so may drop a Node whose roll-out has halted.

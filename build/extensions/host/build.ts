@@ -44,7 +44,7 @@ export interface ExtensionSources {
   /** The repository whose image/extensions is built. */
   root: string
   cache: Cache
-  /** The version of the system that they are built for. Defaults to that of package.json. */
+  /** The version of the system that they are built for. Defaults to that of an image. */
   version?: string | undefined
   arch?: Arch | undefined
   keys: string

@@ -4,6 +4,7 @@ import type { PackageContents } from '../../deb/host/unpack.ts'
 import { archOf, type Lock } from '../../deb/lock.ts'
 import { changeTree } from '../../variants/host/tree.ts'
 import type { Variant } from '../../variants/variant.ts'
+import type { OrlopVersion } from '../../version.ts'
 import { componentSizes } from '../components.ts'
 import type { TreeEntry } from '../entry.ts'
 import { applyEdits, applyLayout, parseLayout } from '../layout.ts'
@@ -44,6 +45,8 @@ export interface RootInput {
   accounts?: AccountsFile
   sysctl: string
   recipe: Recipe
+  /** The Orlop that builds, for os-release. */
+  orlop?: OrlopVersion
   lock: Lock
   /** Absent: the default image. */
   variant?: Variant | undefined
@@ -114,7 +117,7 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   const distribution = lock.suites[0]?.name ?? 'debian'
   const sbom = sbomText(lock, { recipe, distribution, bundled: input.bundled ?? [], licences })
   maker.file(SBOM_PATH, sbom)
-  maker.file('usr/lib/os-release', osRelease(recipe, treeDigest(tree).slice(0, 16)))
+  maker.file('usr/lib/os-release', osRelease(recipe, treeDigest(tree).slice(0, 16), input.orlop))
   checkTree(tree, elfs, layout.outside)
   return { tree, sbom, report: { components: componentSizes(tree, BINARY_PATH) } }
 }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'
+import { type OrlopVersion, osReleaseFields } from '../../version.ts'
 import { hashOf } from '../content.ts'
 import type { Recipe } from '../recipe.ts'
 import type { Tree } from '../tree.ts'
@@ -21,7 +22,7 @@ export function certificateBundle(tree: Tree): string {
 }
 
 /** os-release(5). The build is named by what is in it, not by when it was made. */
-export function osRelease(recipe: Recipe, buildId: string): string {
+export function osRelease(recipe: Recipe, buildId: string, orlop?: OrlopVersion): string {
   const { variant } = recipe
   const pretty = `${recipe.name} ${recipe.version}${variant === undefined ? '' : ` (${variant})`}`
   return Object.entries({
@@ -38,6 +39,7 @@ export function osRelease(recipe: Recipe, buildId: string): string {
     ANSI_COLOR: '0;36',
     // the name of a machine that nobody has named; DHCP may still give one
     DEFAULT_HOSTNAME: recipe.hostname,
+    ...(orlop && osReleaseFields(orlop)),
   })
     .map(([key, value]) => `${key}=${/^[A-Za-z0-9._-]+$/.test(value) ? value : `"${value}"`}\n`)
     .join('')

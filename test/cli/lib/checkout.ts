@@ -1,8 +1,9 @@
 import { execFile, spawn } from 'node:child_process'
-import { chmod, copyFile, link, lstat, mkdir, readdir, readlink, symlink } from 'node:fs/promises'
+import { chmod, copyFile, link, lstat, mkdir, readdir, readlink, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { errorCode } from '#lib/errors.ts'
+import { commitLines } from '../../../build/host/commit.ts'
 
 const LIST_BYTES_MAX = 16 * 1024 * 1024
 const OUTPUT_BYTES_MAX = 1024 * 1024
@@ -25,6 +26,8 @@ export async function copyCheckout(from: string, to: string): Promise<void> {
     await copyFile(join(from, path), join(to, path))
     await chmod(join(to, path), info.mode & 0o100 ? 0o700 : 0o600)
   }
+  // An image names its commit, and the copy has no git to ask.
+  await writeFile(join(to, 'build/cli/commit.txt'), commitLines(from))
   await symlink(join(from, 'node_modules'), join(to, 'node_modules'))
 }
 

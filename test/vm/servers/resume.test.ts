@@ -57,7 +57,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
         [/Looking at the servers/, 500],
         [/Type ".*" to go on/, 0],
         [/Building the variant/, 2000],
-        [/sending Orlop/, 4000],
+        [/sending release \d/, 4000],
         [/starting Orlop from memory/, 45_000],
         [/sending the installation/, 1000],
         [/proving disk/, 1000],
