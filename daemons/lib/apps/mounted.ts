@@ -74,9 +74,14 @@ export function lastMounts(app: AppState | undefined): DataMount[] {
  * as data, and an app must not lose it only because it has not been deployed since.
  */
 export function withAppPaths(head: Head, revision: Revision | undefined): Head {
-  const paths = mountsAtHome(revision).filter(key => isAppPath(key) && !head.made.includes(key))
-  const listed = revision?.data.map(keyOf) ?? []
-  return { ...head, made: [...head.made, ...paths.filter(key => !listed.includes(key))] }
+  return { ...head, made: [...new Set([...head.made, ...appPathsOf(revision)])] }
+}
+
+/** `appPathsOf` returns the paths like /etc/ntfy that services at home mount, and that a revision does not list as data. */
+export function appPathsOf(revision: Revision | undefined): string[] {
+  return mountsAtHome(revision).filter(
+    key => isAppPath(key) && !revision?.data.some(datum => keyOf(datum) === key),
+  )
 }
 
 /**
@@ -93,7 +98,7 @@ export function neededPaths(revision: Revision, keys: readonly string[]): string
 }
 
 function mountsAtHome(revision: Revision | undefined): string[] {
-  const services = revision?.services.filter(({ isAtHome }) => isAtHome) ?? []
+  const services = revision?.services?.filter(({ isAtHome }) => isAtHome) ?? []
   return [...new Set(mountsOf({ services } as Revision).map(({ key }) => key))]
 }
 
