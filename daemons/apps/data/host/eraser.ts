@@ -66,7 +66,8 @@ export async function eraseLeftovers(app: string, head: Head, options: Options):
   // A former home that has just returned has not set its data aside yet.
   if (choresOf(head, ledger, machine.id, -1).setsAside) return await eraseData(app, head.made, options)
   if (ledger.generation === undefined && ledger.old === undefined) return
-  const items = await ownItems(app, [...head.made, ...Object.keys(ledger.disks ?? {})], ledger, options)
+  const keys = [...head.made, ...Object.keys(ledger.disks ?? {})]
+  const items = await ownItems(app, keys, ledger, { ...options, log() {} })
   const held = await Promise.all(items.map(({ files }) => files !== undefined && holdsAnything(files)))
   if (!held.includes(true)) return await eraseData(app, head.made, options)
   const { unpacked: _, staged: _staged, ...rest } = ledger
@@ -89,7 +90,8 @@ async function ownItems(
     const label = volume?.Labels?.[APP_LABEL]
     const verdict = judgeDeletion(app, key, { label, created, external, others: isShared ? [key] : [] })
     if (verdict.kind === 'delete') items.push({ volume: name, path, files })
-    else log(`${app}: ${key} is kept, because ${verdict.why}`)
+    else if (files === undefined || (await isThere(files)))
+      log(`${app}: ${key} is kept, because ${verdict.why}`)
   }
   return items
 }

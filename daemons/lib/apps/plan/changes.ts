@@ -88,7 +88,9 @@ function differences(was: Service, now: Service): string[] {
   const parts: string[] = []
   if (was.image.name !== now.image.name) parts.push(`image: ${imageText(now.image)}`)
   else if (was.image.reference !== now.image.reference)
-    parts.push(`image: ${now.image.isSent ? imageText(now.image) : `a newer ${now.image.name}`}`)
+    parts.push(
+      `image: ${now.image.isSent ? imageText(now.image) : `${now.since < was.since ? 'an earlier' : 'a newer'} ${now.image.name}`}`,
+    )
   const named = (key: string, of: (service: Service) => Fields): void => {
     const names = differing(of(was), of(now))
     if (names.length > 0) parts.push(`${key}: ${listed(names)}`)

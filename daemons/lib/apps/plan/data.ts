@@ -32,8 +32,10 @@ export function planData(
   const made = [...app.head.made, ...unlisted.filter(key => isOnlyRead(now, key))]
   const scene = { revision, before: lastMounts(app), now, made }
   // No service changes when such a path becomes data, and a plan without a change would not be deployed.
-  const changes: Change[] = unlisted
-    .filter(key => mountsOf(app.revisions.get(app.head.good)).some(one => one.key === key))
+  const running = mountsOf(app.revisions.get(app.head.good))
+  const changes: Change[] = revision.data
+    .map(keyOf)
+    .filter(key => isAppPath(key) && running.some(one => one.key === key && one.kind !== 'data'))
     .map(key => ({ sign: '+', name: 'data', detail: `${key}, as it is on the home` }))
   const refusals: string[] = []
   // The user has said what all data starts with, and `planHome` checks that.
