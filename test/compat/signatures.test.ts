@@ -26,6 +26,8 @@ t.test('each kind of break is found, and additions pass', async t => {
     argument: ['function argument(a: 1) {}', 'function argument(a: 1, b: 1) {}'],
     field: ['function field(a: { b: 1 }) {}', 'function field(a: { b: 1; c: 1 }) {}'],
     result: ['function result() { return { a: 1 } }', 'function result() { return { b: 1 } }'],
+    TABLE: ['const TABLE = { a: 1, b: 1 }', 'const TABLE = { a: 1 }'],
+    arrow: ['const arrow = (a: 1) => a', 'const arrow = (a: 1, b: 1) => a'],
     gone: ['function gone() {}', '{}'],
     Member: ['class Member { a() {} }', 'class Member {}'],
     Static: ['class Static { static a() {} }', 'class Static {}'],
@@ -33,6 +35,7 @@ t.test('each kind of break is found, and additions pass', async t => {
     Made: ['class Made {}', 'class Made { constructor(a: 1) {} }'],
   }
   const kept = [
+    ['const LIMITS = { a: 1 } as const', 'const LIMITS = { a: 2, b: 1 } as const'],
     ['class Grown { #a = 1 }', 'class Grown { #a = 1; b() {} }'],
     ['function takes(a: Grown, b: { c: 1 }) {}', 'function takes(a: Grown, b: { c: 1; d?: 1 }, e = 1) {}'],
   ]

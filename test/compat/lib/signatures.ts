@@ -6,13 +6,14 @@ import { ROOT } from '../../tidy/sources.ts'
 
 const TSC = join(ROOT, 'node_modules/typescript/bin/tsc')
 const PRODUCT = ['build', 'daemons', 'update-engine']
-const EXPORTED = /^export declare (?:abstract )?(function|class) (\w+)/gm
+const EXPORTED = /^export declare (?:abstract )?(function|class|const) (\w+)/gm
 
 /** Each check is one assignment. Arguments are compared as tuples, since tsc is lenient with those of methods. */
 const PRELUDE = `
 type Args<F> = F extends (...args: infer A) => unknown ? A : F extends abstract new (...args: infer A) => unknown ? A : []
 type Takes<F> = [...Args<F>, ...unknown[]]
 type Fields<F> = F extends (...args: any) => infer R ? (Awaited<R> extends object ? keyof Awaited<R> : never) : never
+type Keys<V> = V extends readonly unknown[] ? never : V extends object ? keyof V : never
 type Calls<T> = { [K in keyof T]: Args<T[K]> }
 type Answers<T, Then> = { [K in keyof Then]: K extends keyof T ? Takes<T[K]> : never }
 declare function given<T>(): T;
@@ -49,7 +50,7 @@ export async function breaks(then: string, now: string, handles: readonly string
     for (const [name, kind] of kinds) {
       const [old, current] = [then, now].map(top => `import('${join(top, path)}').${name}`)
       for (const code of checksOf(kind, old!, current!)) lines.push({ code, subject: `${path} ${name}` })
-      if (kind === 'function') continue
+      if (kind === 'function' || kind === 'const') continue
       // An old caller gets its instances from today's code, so the old name means today's type.
       text = text.replace(new RegExp(`^(export [a-z ]*(?:class|interface|type) ${name})\\b`, 'm'), '$1_then')
       text += `\nimport { ${name} } from '${join(now, path)}'\nexport { ${name} }\n`
@@ -80,6 +81,8 @@ function checksOf(kind: string, old: string, current: string): string[] {
   const call = (from: string): string => fits(`Args<typeof ${from}>`, `Takes<typeof ${current}>`)
   const members = (from: string, to: string): string => fits(`Calls<${from}>`, `Answers<${to}, ${from}>`)
   if (kind === 'function') return [call(old), fits(`Fields<typeof ${old}>`, `Fields<typeof ${current}>`)]
+  // A constant's value may be tuned, but it keeps its keys, and its arguments if it is a function.
+  if (kind === 'const') return [call(old), fits(`Keys<typeof ${old}>`, `Keys<typeof ${current}>`)]
   if (kind === 'interface') return [members(`${old}_then`, current)]
   return [
     call(`${old}_then`),
