@@ -9,7 +9,7 @@ import { root } from '../place.ts'
 import { ORLOP_VERSION } from '../version.ts'
 import { apply } from './host/apply.ts'
 import { settleBuilder } from './host/equip.ts'
-import { survey, withLock } from './host/machines.ts'
+import { survey } from './host/machines.ts'
 import { recordOrlop } from './host/orlop.ts'
 import { remove } from './host/remove.ts'
 import { update } from './host/update.ts'
@@ -104,11 +104,20 @@ t.test('without a builder, an older Orlop makes no release', async t => {
     'it still applies a folder, and the record keeps the newer one',
   )
 
-  // A colleague with day 3 releases while this command waits for the lock.
-  const [mine, theirs] = [await as(2), await as(3)]
-  const before = await survey(mine)
-  await withLock(theirs, before, () => recordOrlop(theirs, before, true))
-  await t.rejects(recordOrlop(mine, before, true), /commit 3{12}.*no release was offered/)
+  /** `release` runs an update up to the signing of the channel, and `meanwhile` during its build. */
+  const release = async (day, meanwhile = async () => {}) => {
+    const session = await as(day)
+    Object.assign(session.releases, {
+      renew: async () => {},
+      offered: async () => [],
+      make: meanwhile,
+      offer: () => Promise.reject(new Error(`offered, with ${stored(3, RECORD).orlop.commit[0]} on record`)),
+    })
+    await update(session, { ...UPDATE, skipsRehearsal: true })
+  }
+  await t.rejects(release(2), /offered, with 2 on record/)
+  const colleague = async () => recordOrlop(await as(3), await survey(await as(3)), true)
+  await t.rejects(release(2, colleague), /commit 3{12}.*no release was offered/)
   await edit('builder: here', 'builder: cluster')
   await t.rejects(apply(await as(2), SURE), /commit 3{12}/)
   t.strictSame(holders(world), [])

@@ -48,6 +48,11 @@ t.test("today's agent takes format 2 from these releases", async t => {
   t.strictSame(await update(today, largeRoot('old'), largeRoot('newer')), expected)
 })
 
+t.test('so does the agent of 9600a615', { skip: releasedIsMissing }, async t => {
+  const old = await layReleased(join(folder, '9600a615'), '9600a615')
+  t.strictSame(await update(old, UNFIXED.root, FIXED.root), ['1.1.0', 'root.2.patch', 'initrd.2.patch'])
+})
+
 for (const commit of ['6acda97', '7c77519a'])
   t.test(`the agent of ${commit} takes format 1, or else chunks`, { skip: releasedIsMissing }, async t => {
     const old = await layReleased(join(folder, commit), commit)
