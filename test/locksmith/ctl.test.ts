@@ -4,6 +4,7 @@ import t from 'tap'
 import { UserError } from '#lib/errors.ts'
 import { RebootLock } from '../../daemons/locksmith/core/lock.ts'
 import { Places } from '../../daemons/locksmith/core/places.ts'
+import { COMMANDS } from '../../daemons/locksmith/ctl/commands.ts'
 import { runProgram } from '../../daemons/locksmith/ctl/program.ts'
 import { VirtualClock } from '../fleet/lib/clock.ts'
 import { FakeEtcd } from '../fleet/lib/etcd.ts'
@@ -44,6 +45,7 @@ function setUp(t, apps = undefined) {
       err: text => {
         err += text
       },
+      ask: state.ask,
       now: () => NOW,
       isRoot: () => state.isRoot,
       machine,
@@ -71,6 +73,40 @@ function setUp(t, apps = undefined) {
   }
   return { run, etcd, state }
 }
+
+t.test('a dry run, or a no on a terminal, changes nothing, and does not even make the lock', async t => {
+  const { run, etcd, state } = setUp(t)
+  const plans = {
+    'lock b': 'To lock: b; then 0 of 1 may restart\n',
+    reboot: 'To lock: own; then 0 of 1 may restart\nTo restart: this machine\n',
+    'send-need-reboot':
+      "To signal: an update waits for a restart; the agent's listeners may restart this machine\n",
+    'set-max 3': 'To set: 3 may restart at once, in place of 1\n',
+  }
+  state.ask = async () => 'n'
+  for (const [line, plan] of Object.entries(plans)) {
+    const [dry, refused] = [
+      await run(...line.split(' '), '--dry-run', '--yes'),
+      await run(...line.split(' ')),
+    ]
+    t.strictSame(
+      [dry.status, dry.out, refused.status, refused.err.startsWith(plan)],
+      [0, plan, 1, true],
+      line,
+    )
+  }
+  t.match(await run('retry', '1.2.0', '--dry-run'), { status: 1, err: /no failure is recorded/ })
+  t.strictSame([etcd.peek(KEY), state.reboots, state.signals, state.holding], [undefined, 0, 0, undefined])
+  t.equal((await run('lock', 'b', '--yes')).status, 0)
+  t.equal((await run('unlock', 'b', '--dry-run')).out, 'To unlock: b; then 1 of 1 may restart\n')
+  t.equal((await run('unlock', 'b', '--dryrun', '--yes')).status, 2, 'a mistyped flag after the operand')
+  t.equal(etcd.peek(KEY), '{"semaphore":0,"max":1,"holders":["b"]}')
+  const without = COMMANDS.filter(({ flags }) => !flags?.some(({ names }) => names[0] === 'dry-run'))
+  t.strictSame(
+    without.map(({ name }) => name),
+    ['status'],
+  )
+})
 
 t.test('the lock, as the original shows it', async t => {
   const { run, etcd } = setUp(t)

@@ -14,11 +14,11 @@ const LOST = 'org.freedesktop.DBus.Error.NoReply'
 const details = (operation, isBusy) => ['s', JSON.stringify({ ...FIRST_STATUS, operation, isBusy })]
 
 /** Runs `-update` on a bus that gives each method's answers in turn. */
-async function update(t, answers) {
+async function update(t, answers, words = ['-update']) {
   const bus = await FakeBus.open(t, await ownFolder(t))
   bus.answers.get = name => answers[name]?.shift()
   return await new Promise(resolve =>
-    execFile(process.execPath, [CLIENT, '-update'], { env: bus.env }, (error, stdout, stderr) =>
+    execFile(process.execPath, [CLIENT, ...words], { env: bus.env }, (error, stdout, stderr) =>
       resolve({ code: error?.code ?? 0, stdout, stderr, calls: bus.heard.length }),
     ),
   )
@@ -48,4 +48,20 @@ t.test('the client waits for its own check when another runs before it', async t
 t.test('the client does not wait for an update whose agent has died', async t => {
   const GetDetails = [details('DOWNLOADING', true), LOST, details('DOWNLOADING', false)]
   t.match(await update(t, { GetDetails }), { code: 1, stderr: /exited during the update; run this again/ })
+})
+
+t.test('a dry run only asks for the status', async t => {
+  const plans = {
+    '-update -target=1.2.0': /^To install: version 1.2.0, if the channel offers it.*\nTo restart: /,
+    '-check_for_update': /^To install: a newer version/,
+    '-status -reset_status': /^To cancel: /,
+  }
+  for (const [line, stdout] of Object.entries(plans)) {
+    const words = [...line.split(' '), '-dry-run', '-yes']
+    t.match(
+      await update(t, { GetDetails: [details('IDLE', false)] }, words),
+      { code: 0, stdout, calls: 1 },
+      line,
+    )
+  }
 })

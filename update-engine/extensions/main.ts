@@ -1,13 +1,16 @@
 import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { parseArgs } from 'node:util'
+import { mayAct } from '#lib/cli/consent.ts'
 import { UserError } from '#lib/errors.ts'
+import { processAsker } from '#lib/host/ask.ts'
 import { withLock } from '#lib/host/flock.ts'
-import type { Extension } from './document.ts'
+import { EXTENSION_NAME, type Extension } from './document.ts'
 import { unitsIn } from './host/content.ts'
 import { folderOf } from './host/layers.ts'
 import { Manager } from './host/manager.ts'
 import { EXTENSIONS_LOCK } from './host/store.ts'
+import { planInstall, planRemove } from './plan.ts'
 
 const LOCK = `/${EXTENSIONS_LOCK}`
 const HELP = `extensionctl: adds packages to the system as overlays
@@ -16,6 +19,8 @@ usage: extensionctl list [--json]        list the extensions, and why any is not
        extensionctl install NAME|FILE... install extensions: all of them or none
        extensionctl remove NAME...       remove extensions and stop their services
        extensionctl explain NAME|FILE    show an extension's packages and units
+
+install and remove show a plan on a terminal, and ask unless you give --yes. --dry-run stops after the plan.
 
 An extension fits one version of the system. Its packages are in /usr as if the system had come with them. A NAME is
 downloaded from the update mirror. A system update also updates the installed extensions.
@@ -37,24 +42,51 @@ export async function main(args: string[]): Promise<number> {
   const manager = new Manager(line => process.stderr.write(`extensionctl: ${line}\n`))
   if (verb === 'list' && operands.length === 0) return await list(manager, values.json === true)
   if (verb === 'explain' && operands.length === 1) return await explain(manager, operands[0]!)
-  if (verb === 'start' && operands.length === 0) return await change(() => manager.start())
-  if (verb === 'restore' && operands.length === 0) return await change(() => manager.restore())
-  if (verb === 'remove' && operands.length > 0) return await change(() => manager.remove(operands))
-  if (verb === 'install' && operands.length > 0) return await install(manager, operands)
+  const caution = { isDryRun: values['dry-run'] === true, isYes: values.yes === true }
+  if ((verb === 'start' || verb === 'restore') && operands.length === 0) {
+    if (caution.isDryRun)
+      throw new UserError(`${verb} is a step of the boot, and has no dry run`, 'see extensionctl list')
+    return await change(() => manager[verb]())
+  }
+  if ((verb === 'remove' || verb === 'install') && operands.length > 0) {
+    if (!caution.isDryRun) requireRoot()
+    if (!(await mayAct(processAsker(), caution, () => planOf(verb, operands, manager)))) return 0
+    return verb === 'remove' ? await change(() => manager.remove(operands)) : await install(manager, operands)
+  }
   throw new UserError(`unknown command '${positionals.join(' ')}'`, 'see extensionctl --help')
 }
 
 function parseWords(args: string[]) {
   try {
-    const options = { json: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } } as const
+    const options = {
+      json: { type: 'boolean' },
+      'dry-run': { type: 'boolean' },
+      yes: { type: 'boolean', short: 'y' },
+      help: { type: 'boolean', short: 'h' },
+    } as const
     return parseArgs({ args, allowPositionals: true, options })
   } catch (error) {
     throw new UserError(error instanceof Error ? error.message : String(error), 'see extensionctl --help')
   }
 }
 
-async function change(act: () => Promise<void>): Promise<number> {
+async function planOf(
+  verb: 'install' | 'remove',
+  words: readonly string[],
+  manager: Manager,
+): Promise<string[]> {
+  const states = await manager.list()
+  if (verb === 'remove') return planRemove(words, states)
+  const wanted = await Promise.all(words.map(word => (EXTENSION_NAME.test(word) ? word : manager.open(word))))
+  return planInstall(wanted, states)
+}
+
+function requireRoot(): void {
   if (process.getuid?.() !== 0) throw new UserError('only root can change extensions', 'use sudo')
+}
+
+async function change(act: () => Promise<void>): Promise<number> {
+  requireRoot()
   await mkdir(dirname(LOCK), { recursive: true })
   await withLock(LOCK, act)
   return 0

@@ -1,5 +1,6 @@
 // What each program does between the plan of a change and the change.
 
+import { UserError } from '../errors.ts'
 import type { FlagSpec } from './flags.ts'
 
 /** The flags of a command that shows a plan, and asks only on a terminal. */
@@ -39,4 +40,27 @@ export async function seekConsent(asker: Asker, proposal: Proposal): Promise<Con
   asker.err(plan)
   if (isYes || question === undefined || asker.ask === undefined) return 'given'
   return /^y(es)?$/i.test((await asker.ask(`${question} [y/N] `)).trim()) ? 'given' : 'refused'
+}
+
+/**
+ * `mayAct` is `seekConsent` for a program whose stderr units and scripts read too. It makes and shows the plan only for
+ * a dry run, or for somebody at a terminal.
+ *
+ * @returns false for a dry run
+ * @throws UserError after a no
+ */
+export async function mayAct(
+  asker: Asker,
+  caution: Pick<Proposal, 'isDryRun' | 'isYes'>,
+  plan: () => Promise<readonly string[]>,
+): Promise<boolean> {
+  if (!caution.isDryRun && asker.ask === undefined) return true
+  const lines = await plan()
+  const text = (lines.length > 0 || !caution.isDryRun ? lines : ['Nothing to do'])
+    .map(line => `${line}\n`)
+    .join('')
+  const question = lines.length > 0 ? 'Go on?' : undefined
+  const consent = await seekConsent(asker, { ...caution, plan: text, question })
+  if (consent === 'refused') throw new UserError('Nothing was changed.')
+  return consent === 'given'
 }

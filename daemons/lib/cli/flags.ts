@@ -127,6 +127,8 @@ export class Flags {
 }
 
 const ZERO: Record<FlagType, string> = { bool: 'false', string: '', int: '0', uint: '0', duration: '0' }
+/** With an empty variable in `--name $NAME --dry-run`, the name would be `--dry-run`, and the command would act. */
+const CAUTION = /^--?dry-run(=|$)/
 const TRUE = new Set(['1', 't', 'T', 'TRUE', 'true', 'True'])
 const FALSE = new Set(['0', 'f', 'F', 'FALSE', 'false', 'False'])
 const INTEGER = /^[+-]?(0[xX][0-9a-fA-F]+|0[oO]?[0-7]+|0[bB][01]+|[1-9][0-9]*|0)$/
@@ -157,7 +159,8 @@ export function parseFlags(
     else if (spec.type === 'bool') flags.set(name, 'true')
     else {
       at += 1
-      if (at >= words.length) throw new FlagError(`flag needs an argument: -${name}`)
+      if (at >= words.length || CAUTION.test(words[at]!))
+        throw new FlagError(`flag needs an argument: -${name}`)
       flags.set(name, words[at]!)
     }
   }

@@ -10,6 +10,15 @@ export function terminalAsk(): Asker['ask'] {
   return isatty(0) && isatty(2) ? ask : undefined
 }
 
+/** `processAsker` speaks through this process's own streams. */
+export function processAsker(): Asker {
+  return {
+    out: text => void process.stdout.write(text),
+    err: text => void process.stderr.write(text),
+    ask: terminalAsk(),
+  }
+}
+
 /** The end of the input is an empty answer. */
 async function ask(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false })

@@ -49,6 +49,13 @@ export class RebootLock {
     return (await this.#read()).state
   }
 
+  /** Like `read`, but it makes no lock. */
+  async peek(): Promise<Semaphore> {
+    const key = this.#places.semaphore
+    const node = await this.#find(key)
+    return node === undefined ? NEW_SEMAPHORE : decodeSemaphore(node.dir ? '' : node.value, key)
+  }
+
   /** Takes the lock for a machine. @throws LockError when it cannot have it */
   async lock(machine: string, at: string): Promise<void> {
     await this.#change(state => lock(state, machine))

@@ -1,8 +1,10 @@
+import { CONSENT_FLAGS, mayAct } from '#lib/cli/consent.ts'
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { storeSentence } from '#lib/etcd/errors.ts'
 import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
+import { isHolder, type Semaphore, lock as withHolder, unlock as withoutHolder } from '../core/semaphore.ts'
 import type { Connection, Io } from './io.ts'
 import { lockAndReboot } from './reboot.ts'
 import { describeStatus } from './status.ts'
@@ -34,7 +36,8 @@ export const COMMANDS: readonly Command[] = [
     summary: 'Take the reboot lock for this machine or another one.',
     operands: '[machine-id]',
     description: ['Keeps others from restarting. locksmithd takes and frees the lock by itself.'],
-    run: call => holding(call, 'locking', (lock, id) => lock.lock(id, call.io.now())),
+    flags: CONSENT_FLAGS,
+    run: call => holding(call, 'locking', planLock, (lock, id) => lock.lock(id, call.io.now())),
   },
   {
     name: 'reboot',
@@ -44,7 +47,10 @@ export const COMMANDS: readonly Command[] = [
       'Instances of apps move to other machines first, unless you give -no-drain.',
       'locksmithd releases the lock when the machine is healthy, and its apps serve again.',
     ],
-    flags: [{ names: ['no-drain'], type: 'bool', usage: 'do not wait for instances to move' }],
+    flags: [
+      { names: ['no-drain'], type: 'bool', usage: 'do not wait for instances to move' },
+      ...CONSENT_FLAGS,
+    ],
     run: reboot,
   },
   {
@@ -52,6 +58,7 @@ export const COMMANDS: readonly Command[] = [
     summary: 'Allow restarts into a version that was rolled back.',
     operands: '<version>',
     description: ['A version that a machine rolled back from is not tried on others; see status.'],
+    flags: CONSENT_FLAGS,
     run: retry,
   },
   {
@@ -59,8 +66,10 @@ export const COMMANDS: readonly Command[] = [
     summary: "Send a 'need reboot' signal over D-Bus.",
     operands: '',
     description: ['For tests of programs that listen to the update agent.'],
-    async run({ io }) {
-      await io.sendNeedReboot()
+    flags: CONSENT_FLAGS,
+    async run(call) {
+      const plan = "To signal: an update waits for a restart; the agent's listeners may restart this machine"
+      if (await agrees(call, async () => [plan])) await call.io.sendNeedReboot()
       return 0
     },
   },
@@ -69,6 +78,7 @@ export const COMMANDS: readonly Command[] = [
     summary: 'Set how many machines may have the reboot lock at once.',
     operands: '<number>',
     description: ['Machines that have it keep it.'],
+    flags: CONSENT_FLAGS,
     run: changeMax,
   },
   {
@@ -83,7 +93,8 @@ export const COMMANDS: readonly Command[] = [
     summary: 'Release the reboot lock of this machine or another one.',
     operands: '[machine-id]',
     description: ['For a machine that will not come back. One that does frees it by itself.'],
-    run: call => holding(call, 'unlocking', (lock, id) => lock.unlock(id)),
+    flags: CONSENT_FLAGS,
+    run: call => holding(call, 'unlocking', planUnlock, (lock, id) => lock.unlock(id)),
   },
 ]
 
@@ -114,10 +125,30 @@ function explain(error: unknown): string | undefined {
 async function holding(
   call: Call,
   doing: string,
+  plan: (state: Semaphore, id: string) => string,
   work: (lock: RebootLock, id: string) => Promise<void>,
 ): Promise<number> {
   const id = call.operands[0] ?? (await call.io.machine.id())
-  return await using(call, doing, lock => work(lock, id))
+  return await using(call, doing, async lock => {
+    if (await agrees(call, async () => [plan(await lock.peek(), id)])) await work(lock, id)
+  })
+}
+
+function agrees({ io, flags }: Call, plan: () => Promise<string[]>): Promise<boolean> {
+  return mayAct(io, { isDryRun: flags?.on('dry-run') === true, isYes: flags?.on('yes') === true }, plan)
+}
+
+/** A plan throws what the change would throw. */
+function planLock(state: Semaphore, id: string): string {
+  return `To lock: ${id}; ${freeText(withHolder(state, id))}`
+}
+
+function planUnlock(state: Semaphore, id: string): string {
+  return `To unlock: ${id}; ${freeText(withoutHolder(state, id))}`
+}
+
+function freeText({ semaphore, max }: Semaphore): string {
+  return `then ${Math.max(0, semaphore)} of ${max} may restart`
 }
 
 async function changeMax(call: Call): Promise<number> {
@@ -127,6 +158,8 @@ async function changeMax(call: Call): Promise<number> {
   // The original takes 0, after which no machine restarts any more and nothing says why.
   if (!(max >= 1)) throw new UserError(`Invalid maximum value: ${word}`, 'it must be 1 or more')
   return await using(call, 'setting value', async lock => {
+    const plan = async () => [`To set: ${max} may restart at once, in place of ${(await lock.peek()).max}`]
+    if (!(await agrees(call, plan))) return
     const before = await lock.setMax(max)
     call.io.out(`Old-Max: ${before}\nMax: ${max}\n`)
   })
@@ -136,12 +169,17 @@ async function retry(call: Call): Promise<number> {
   const [version, ...more] = call.operands
   if (version === undefined || more.length > 0)
     throw new UserError('retry needs one version', '"locksmithctl status" lists those that were rolled back')
+  const unknown = new UserError(
+    `no failure is recorded for version ${version}`,
+    '"locksmithctl status" lists the failed versions',
+  )
   return await using(call, 'forgetting a failure', async lock => {
-    if (!(await lock.retry(version)))
-      throw new UserError(
-        `no failure is recorded for version ${version}`,
-        '"locksmithctl status" lists the failed versions',
-      )
+    const plan = async (): Promise<string[]> => {
+      const failure = await lock.failure(version)
+      if (failure === undefined) throw unknown
+      return [`To allow: restarts into ${version}, which was rolled back on ${failure.machine}`]
+    }
+    if ((await agrees(call, plan)) && !(await lock.retry(version))) throw unknown
   })
 }
 
@@ -163,6 +201,16 @@ async function reboot(call: Call): Promise<number> {
         `"locksmithctl retry ${failure.version}" lets it be tried again`,
       )
     const drains = call.flags?.on('no-drain') !== true
+    const plan = async (): Promise<string[]> => {
+      const state = await lock.peek()
+      const hasApps = await io.draining?.apps.areDeployed()
+      return [
+        ...(isHolder(state, id) ? [] : [planLock(state, id)]),
+        ...(hasApps && drains ? ['To move: the instances of apps, to other machines'] : []),
+        `To restart: this machine${need?.version ? `, into version ${need.version}` : ''}`,
+      ]
+    }
+    if (!(await agrees(call, plan))) return
     await machine.alone(() => lockAndReboot(io, { lock, settings: call.settings, id, need, drains }))
   })
 }

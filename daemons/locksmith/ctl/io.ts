@@ -14,6 +14,8 @@ export interface Io {
   env: Readonly<Record<string, string | undefined>>
   out(text: string): void
   err(text: string): void
+  /** Returns the line that the user types. It is absent if nobody is at a terminal. */
+  ask?: ((question: string) => Promise<string>) | undefined
   /** ISO time. */
   now(): string
   isRoot(): boolean

@@ -1,4 +1,4 @@
-import { FlagError, type Flags, parseFlags } from '#lib/cli/flags.ts'
+import { FlagError, type Flags, flagsFirst, parseFlags } from '#lib/cli/flags.ts'
 import { columns, describeFlags } from '#lib/cli/help.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { FLAGS, readStore } from '../core/locksmith-flags.ts'
@@ -30,8 +30,15 @@ export async function runProgram(words: readonly string[], io: Io): Promise<numb
     io.out(`${NAME}: unknown subcommand: ${JSON.stringify(name)}\nRun '${NAME} help' for usage.\n`)
     return USAGE_STATUS
   }
-  const own = parse(command.flags ?? [], operands, io)
+  const specs = command.flags ?? []
+  const own = parse(specs, flagsFirst(specs, operands), io)
   if (typeof own === 'number') return own
+  // The original ignores a flag after an operand, so `unlock ID --dryrun` would unlock.
+  const stray = own.rest.find(word => /^--?[a-zA-Z]/.test(word))
+  if (stray !== undefined && specs.length > 0) {
+    io.err(`flag provided but not defined: ${stray.replace(/^--/, '-')}\nRun '${NAME} help' for usage.\n`)
+    return USAGE_STATUS
+  }
   const given = words.slice(0, words.length - rest.length)
   return await run(command, { flags, given, own: own.flags, operands: own.rest, io })
 }
@@ -113,7 +120,8 @@ Run "${NAME} help <command>" for more on a command.
 `
 }
 
-function commandHelp({ name, summary, operands, description }: Command): string {
+function commandHelp({ name, summary, operands, description, flags }: Command): string {
+  const options = flags === undefined ? '' : `\nOPTIONS:\n${describeFlags(flags).join('\n')}\n`
   return `NAME:
    ${name} - ${summary}
 
@@ -122,7 +130,7 @@ USAGE:
 
 DESCRIPTION:
 ${description.map(line => `   ${line}`).join('\n')}
-`
+${options}`
 }
 
 function show(text: string, io: Io): number {

@@ -1,4 +1,5 @@
 import { errorCode } from '#lib/errors.ts'
+import { terminalAsk } from '#lib/host/ask.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
 import type { Io } from '../ctl/io.ts'
 import { LocalApps } from './apps.ts'
@@ -15,6 +16,7 @@ export function processIo(): Io {
     env: process.env,
     out: text => void process.stdout.write(text),
     err: text => void process.stderr.write(text),
+    ask: terminalAsk(),
     now: () => new Date().toISOString(),
     isRoot: () => process.geteuid?.() === 0,
     connect: connectLock,

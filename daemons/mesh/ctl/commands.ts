@@ -4,6 +4,7 @@ import { printable } from '#lib/printable.ts'
 import { isSecret } from '../core/settings.ts'
 import { guestFile } from './guest.ts'
 import type { Io } from './io.ts'
+import { planAllow, planClose, planDisallow, planGuest, planNewSecret, planRemove } from './plans.ts'
 import { heardLine, nameLines, statusLines } from './print.ts'
 import type { Answers } from './protocol.ts'
 
@@ -22,6 +23,8 @@ export interface Command {
   flags: readonly FlagSpec[]
   summary: string
   description: string
+  /** A command that changes something has a plan, and so takes `--dry-run` and `--yes`. */
+  plan?(call: Call): Promise<string[]>
   /** Returns the exit status, or nothing for 0. */
   run(call: Call): Promise<number | undefined>
 }
@@ -78,6 +81,7 @@ machines.`,
     summary: "replace the cluster's secret, and print the new one",
     description: `The new secret is random, or with - it is read from standard input. No connection breaks, and members
 keep working with their old user-data. The old secret lets nobody in any more.`,
+    plan: planNewSecret,
     async run({ operands, flags, io }) {
       const secret = operands.length === 0 ? null : (await io.input()).trim().toLowerCase()
       if (secret !== null && !isSecret(secret))
@@ -99,6 +103,7 @@ keep working with their old user-data. The old secret lets nobody in any more.`,
     summary: 'shut machines or guests out, by name or address',
     description: `A machine knows the secret, so its removal replaces the secret and prints the new one. It works without
 etcd. Run it on a machine that stays.`,
+    plan: planRemove,
     async run({ operands: names, flags, io }) {
       const answer = await io.ask({
         kind: 'remove',
@@ -119,6 +124,7 @@ etcd. Run it on a machine that stays.`,
     summary: 'let an address or a network use the guarded ports; or list those that may',
     description: `It counts on all machines and in both directions, besides coreos.mesh.allow. Such traffic is not encrypted,
 and whoever can send from the address is root on all machines. A guest is safer.`,
+    plan: planAllow,
     async run({ operands: [network], io }) {
       if (network !== undefined)
         return print(io.out, [heardLine((await io.ask({ kind: 'allow', network })).heard)])
@@ -133,6 +139,7 @@ and whoever can send from the address is root on all machines. A guest is safer.
     flags: [],
     summary: 'revoke an allow',
     description: 'What coreos.mesh.allow names stays allowed until the user-data changes.',
+    plan: planDisallow,
     run: async ({ operands, io }) =>
       print(io.out, [heardLine((await io.ask({ kind: 'disallow', network: operands[0]! })).heard)]),
   },
@@ -154,6 +161,7 @@ and whoever can send from the address is root on all machines. A guest is safer.
 
 A guest can become root on all machines. Its private key is printed once, and kept nowhere. When a machine has
 joined, run the command again: it prints the new file without that key.`,
+    plan: planGuest,
     async run({ operands, flags, io }) {
       const { privateKey, publicKey: key } = await io.makeKeys()
       const address = flags.given('address') ? flags.text('address') : null
@@ -173,6 +181,7 @@ joined, run the command again: it prints the new file without that key.`,
     summary: 'close a cluster whose machines have "guard: later"',
     description: `It refuses while a machine of etcd or fleet is not a member that is up, or while a stranger has used a guarded
 port in the last 10 minutes. A closed cluster cannot be opened again.`,
+    plan: planClose,
     async run({ flags, io }) {
       const { heard } = await io.ask({ kind: 'close', force: flags.on('force') })
       return print(io.out, [
@@ -201,6 +210,7 @@ port in the last 10 minutes. A closed cluster cannot be opened again.`,
     summary: 'take a container of this machine out of all answers',
     description: `It returns when all machines that are up have heard it, or after 10 s. The container need not run yet. It
 stays drained until it exits, or until meshctl undrain.`,
+    plan: async ({ operands }) => [`To drain: ${operands[0]}; its name no longer gives its address`],
     run: async ({ operands, io }) =>
       print(io.out, [heardLine((await io.ask({ kind: 'drain', container: operands[0]! })).heard)]),
   },
@@ -211,6 +221,7 @@ stays drained until it exits, or until meshctl undrain.`,
     flags: [],
     summary: 'put a drained container back',
     description: 'It returns when all machines that are up have heard it, or after 10 s.',
+    plan: async ({ operands }) => [`To undrain: ${operands[0]}; its name gives its address again`],
     run: async ({ operands, io }) =>
       print(io.out, [heardLine((await io.ask({ kind: 'undrain', container: operands[0]! })).heard)]),
   },
@@ -222,6 +233,7 @@ stays drained until it exits, or until meshctl undrain.`,
     summary: "lease this machine's block of addresses; docker.service runs it",
     description: `It writes Docker's options to /run/mesh/docker.env. The first lease needs etcd, for which it waits up to
 60 s. Without a block, Docker starts outside the mesh.`,
+    plan: async () => ["To lease: this machine's block of addresses, and to write /run/mesh/docker.env"],
     async run({ io }) {
       const { block, warnings } = await io.ask({ kind: 'docker' })
       print(

@@ -9,12 +9,13 @@ import { decodeRequest } from './protocol.ts'
 const SECRET = 'ab'.repeat(32)
 const heard = { by: 2, of: 3, missing: ['core-03'] }
 
-async function run(line, answer = {}, input = '') {
+async function run(line, answer = {}, input = '', askUser = undefined) {
   const ended = { out: '', err: '', asked: [] }
   const status = await runProgram(line.split(' ').filter(Boolean), {
     out: text => (ended.out += text),
     err: text => (ended.err += text),
     input: async () => input,
+    askUser,
     ask: async request => ended.asked.push(decodeRequest(JSON.stringify(request))) && answer,
     random: () => SECRET,
     makeKeys: async () => ({ privateKey: 'PRIVATE', publicKey: 'PUBLIC' }),
@@ -119,6 +120,46 @@ t.test('a wrong command line asks nothing, and repeats no secret', async t => {
     t.strictSame([status, out, asked, err.includes(SECRET)], [2, '', [], false], line)
     t.match(err, /^meshctl: .*; see meshctl .*--help\n$/)
   }
+})
+
+t.test('each command that changes something has a dry run, and asks on a terminal', async t => {
+  const lines = [
+    { name: 'core-01', address: '10.0.0.1', state: 'this machine' },
+    { name: 'core-02', address: '10.0.0.2', state: 'up' },
+  ]
+  const answer = {
+    status: { closed: false, lines },
+    strangers: ['10.0.0.9'],
+    heard,
+    removed: [],
+    secret: SECRET,
+  }
+  const plans = {
+    'secret new': /^To replace: the cluster's secret/,
+    'remove core-02': /^To remove: core-02 \(10.0.0.2\), up\nTo replace: the cluster's secret/,
+    'allow 10.1.0.0/16': /^To allow: 10.1.0.0\/16;/,
+    'disallow 10.1.0.0/16': /^To disallow: 10.1.0.0\/16;/,
+    'guest laptop': /^To let in: the guest laptop/,
+    close: /^To close: .*\nTo shut out: 10.0.0.9/,
+    'drain web': /^To drain: web/,
+    'undrain web': /^To undrain: web/,
+    docker: /^To lease/,
+  }
+  const reading = COMMANDS.filter(({ plan }) => plan === undefined).map(({ name }) => name)
+  t.strictSame(reading, ['status', 'secret', 'secret make', 'names'])
+  t.equal(Object.keys(plans).length, COMMANDS.length - reading.length)
+  const changesIn = ({ asked }) => asked.filter(({ kind }) => kind !== 'status')
+  for (const [line, plan] of Object.entries(plans)) {
+    const dry = await run(`${line} --dry-run --yes`, answer)
+    t.match(dry, { status: 0, out: plan })
+    const refused = await run(line, answer, '', async () => 'n')
+    t.match(refused, { status: 1, err: plan })
+    t.strictSame([changesIn(dry), changesIn(refused)], [[], []], line)
+  }
+  t.equal(changesIn(await run('secret new', answer, '', async () => 'y')).length, 1)
+  t.notMatch((await run('remove core-02 --keep-secret --dry-run', answer)).out, 'secret')
+  t.match(await run('remove core-2 --dry-run', answer), { status: 1, err: /no member is called core-2/ })
+  t.match(await run('secret --dry-run'), { status: 2 })
 })
 
 t.test('each command has its help', async t => {

@@ -6,6 +6,8 @@ export interface Io {
   err(text: string): void
   /** Reads standard input to its end. */
   input(): Promise<string>
+  /** Returns the line that the user types. It is absent if nobody is at a terminal. */
+  askUser?: ((question: string) => Promise<string>) | undefined
   ask<Asked extends Request>(request: Asked): Promise<Answers[Asked['kind']]>
   /** 32 bytes of a secure generator, as hex. */
   random(): string

@@ -1,3 +1,4 @@
+import { CONSENT_FLAGS, mayAct } from '#lib/cli/consent.ts'
 import { FlagError, type FlagSpec, flagsFirst, parseFlags } from '#lib/cli/flags.ts'
 import { columns, describeFlags } from '#lib/cli/help.ts'
 import { describeFailure } from '#lib/errors.ts'
@@ -40,7 +41,7 @@ export async function runProgram(words: readonly string[], io: Io): Promise<numb
 }
 
 async function run(command: Command, words: readonly string[], io: Io): Promise<number> {
-  const specs = [...command.flags, HELP_FLAG]
+  const specs = [...flagsOf(command), HELP_FLAG]
   const { flags, rest: operands } = parseFlags(specs, flagsFirst(specs, words))
   if (flags.on('help')) {
     io.out(helpOf(command))
@@ -50,17 +51,29 @@ async function run(command: Command, words: readonly string[], io: Io): Promise<
   const unknown = operands.find(word => /^-./.test(word))
   if (unknown !== undefined) throw new FlagError(`flag provided but not defined: ${unknown.split('=')[0]}`)
   if (!command.fits(operands)) throw new FlagError(`usage: ${usageOf(command)}`)
-  return (await command.run({ operands, flags, io })) ?? 0
+  const call = { operands, flags, io }
+  if (command.plan !== undefined) {
+    const asker = { out: io.out, err: io.err, ask: io.askUser }
+    const caution = { isDryRun: flags.on('dry-run'), isYes: flags.on('yes') }
+    if (!(await mayAct(asker, caution, async () => (await command.plan!(call)).map(line => printable(line)))))
+      return 0
+  }
+  return (await command.run(call)) ?? 0
+}
+
+function flagsOf({ flags, plan }: Command): readonly FlagSpec[] {
+  return plan === undefined ? flags : [...flags, ...CONSENT_FLAGS]
 }
 
 function helpOf(command: Command): string {
-  const { name, summary, description, flags } = command
+  const { name, summary, description } = command
+  const flags = flagsOf(command)
   const list = flags.length === 0 ? '' : `\nflags:\n${describeFlags(flags).join('\n')}\n`
   return `meshctl ${name}: ${summary}\n\nusage: ${usageOf(command)}\n\n${description}\n${list}`
 }
 
-function usageOf({ name, operands, flags }: Command): string {
-  return ['meshctl', name, operands, flags.length === 0 ? '' : '[flags]']
+function usageOf(command: Command): string {
+  return ['meshctl', command.name, command.operands, flagsOf(command).length === 0 ? '' : '[flags]']
     .filter(word => word !== '')
     .join(' ')
 }

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { errorCode, UserError } from '#lib/errors.ts'
+import { terminalAsk } from '#lib/host/ask.ts'
 import { runProgram } from '../ctl/program.ts'
 import { makeKeys } from '../kernel/host/key.ts'
 import { systemTool } from '../kernel/host/tool.ts'
@@ -24,6 +25,7 @@ export async function main(
     out: text => void process.stdout.write(text),
     err: text => void process.stderr.write(text),
     input: readInput,
+    askUser: terminalAsk(),
     ask: request => askDaemon(root, request),
     random: () => randomBytes(32).toString('hex'),
     makeKeys: () => makeKeys(tool),

@@ -1,3 +1,4 @@
+import { CONSENT_FLAGS, mayAct } from '#lib/cli/consent.ts'
 import { FlagError, type FlagSpec, type Flags, parseFlags } from '#lib/cli/flags.ts'
 import { describeFlags } from '#lib/cli/help.ts'
 import { busPlaces } from '#lib/dbus/address.ts'
@@ -5,6 +6,7 @@ import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
 import { callPatiently } from '#lib/dbus/host/patient.ts'
 import { DBusError, type DBusValue } from '#lib/dbus/types.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { processAsker } from '#lib/host/ask.ts'
 import { requirementOf } from '#lib/update-conf/keys.ts'
 import { BUS_NAME, INTERFACE, OBJECT } from '../bus.ts'
 import { describeStatus, type Status } from '../status.ts'
@@ -38,6 +40,7 @@ const FLAGS: readonly FlagSpec[] = [
     type: 'bool',
     usage: 'cancel an update that waits for the restart; it is not taken again',
   },
+  ...CONSENT_FLAGS,
   { names: ['help', 'h'], type: 'bool', usage: 'this text' },
 ]
 const HELP = `update_engine_client: asks update_engine to look for new versions of the system
@@ -50,10 +53,10 @@ flags:
 `
 /** The actions in their order of precedence, each with the flags that apply to it. */
 const ACTIONS: Readonly<Record<string, readonly string[]>> = {
-  reset_status: [],
-  check_for_update: ['scheduled'],
+  reset_status: ['dry-run', 'yes'],
+  check_for_update: ['scheduled', 'dry-run', 'yes'],
   watch_for_updates: [],
-  update: ['from', 'target', 'allow-downgrade', 'retry'],
+  update: ['from', 'target', 'allow-downgrade', 'retry', 'dry-run', 'yes'],
   status: ['json'],
 }
 const SHOW_MS = 5_000
@@ -81,6 +84,12 @@ export async function main(args: string[]): Promise<number> {
   const bus = await connectBus(places)
   const client = new Client(bus)
   try {
+    const action = actionOf(flags)
+    if (action !== undefined && ACTIONS[action]!.includes('dry-run')) {
+      const caution = { isDryRun: flags.on('dry-run'), isYes: flags.on('yes') }
+      const plan = async () => planOf(action, flags, await client.status())
+      if (!(await mayAct(processAsker(), caution, plan))) return 0
+    }
     if (flags.on('reset_status')) await client.call('ResetStatus')
     else if (flags.on('check_for_update'))
       await client.call(flags.on('scheduled') ? 'AttemptScheduledUpdate' : 'AttemptUpdate')
@@ -185,8 +194,27 @@ class Client {
   }
 }
 
+function actionOf(flags: Flags): string | undefined {
+  return Object.keys(ACTIONS).find(name => flags.on(name))
+}
+
+/** Only a check finds the version, and the agent installs what it finds. So the plan names what is asked for. */
+function planOf(action: string, flags: Flags, { operation, newVersion }: Status): string[] {
+  if (action === 'reset_status') {
+    const update =
+      operation === 'UPDATED_NEED_REBOOT' ? `version ${newVersion}, which waits` : 'any update that waits'
+    return [`To cancel: ${update} for the restart; it is not taken again`]
+  }
+  const [from, target] = action === 'update' ? [flags.text('from'), flags.text('target')] : ['', '']
+  const lower = action === 'update' && flags.on('allow-downgrade') ? ', even a lower one' : ''
+  return [
+    `To install: ${target === '' ? 'a newer version' : `version ${target}`}${lower}, if ${from || 'the channel'} offers it, into the other slot`,
+    'To restart: this machine after that, unless its reboot strategy is off',
+  ]
+}
+
 function noteIgnored(flags: Flags): void {
-  const action = Object.keys(ACTIONS).find(name => flags.on(name))
+  const action = actionOf(flags)
   if (action === undefined) return
   for (const name of FLAGS.map(({ names }) => names[0]!))
     if (name !== action && flags.given(name) && !ACTIONS[action]!.includes(name))
