@@ -34,6 +34,7 @@ const GENERATIONS = [
 
 const VERSION_COMMAND: Command = {
   name: 'version',
+  effect: 'reads',
   summary: 'Print the version and exit',
   usage: '',
   description: 'Prints the version of fleetctl.',
@@ -45,6 +46,7 @@ const VERSION_COMMAND: Command = {
 
 const VERIFY_COMMAND: Command = {
   name: 'verify',
+  effect: 'reads',
   summary: 'DEPRECATED - No longer works',
   usage: 'UNIT',
   description: 'Units are not signed any more.',

@@ -212,7 +212,7 @@ test('a mute ends, and another machine takes over from a dead sender', async t =
 
 test('no URL was shown, and their end removes the copies', async t => {
   t.match(await laptop.fleetctl('alerts --json'), /^1 \{/)
-  t.match(await laptop.fleetctl('alerts --to= --ping='), /^0 No URL is set/)
+  t.match(await laptop.fleetctl('alerts --to= --ping='), /^0 alerts are to go to nobody.*\nNo URL is set/s)
   await until(async () => !(await isThere(`${first.root}/var/lib/appd/alerts.json`)))
   const { node } = await etcd.keys.get('/_orlop/alerts/state')
   t.notMatch(laptop.printed + cluster.log + node.value, /SECRET/)

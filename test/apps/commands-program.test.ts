@@ -67,6 +67,8 @@ t.test('a tunnel is opened again, and Ctrl-C ends only the waiting', async t => 
   }
   const waiting = Promise.withResolvers<void>()
   const folder = await serve(t, async ({ url = '', socket }, response) => {
+    if (url.endsWith('/rollback-plan'))
+      return void response.end(JSON.stringify({ revision: 1, from: 2, changes: [], notes: [] }))
     if (!url.includes('after')) return void response.end(JSON.stringify(app))
     const links = (await readFile(join(folder, 'links'), 'utf8')).trim().split('\n')
     if (links.length > 1) return waiting.resolve()

@@ -10,6 +10,7 @@ import { type Answer, app, instance, LOST, plan, Script, web } from './commands-
 const PLANNED = 'shop, revision 2\n  ~ web  environment: A\n'
 const BEGUN = [{ result: app('preparing') }]
 const BACK = { target: 1, good: 1 }
+const ROLLBACK = { app: 'shop', revision: 1, from: 2, deployedAt: [0, 0], changes: [], notes: [] }
 const FAILURE = {
   revision: 2,
   service: 'web',
@@ -57,7 +58,7 @@ t.test('deploy plans, and tells each step once', async t => {
 t.test('deploy stops before it changes anything', async t => {
   const ends = async (line: string, answer: Answer) => {
     const { status, out, err, asked } = await fleetctl(line, answer)
-    t.strictSame(asked, ['POST /v1/apps/shop/plan'])
+    t.strictSame(asked, [`POST /v1/apps/shop/${line.includes('--dry-run') ? 'dry-run' : 'plan'}`])
     return [status, out, err]
   }
   t.strictSame(await ends('deploy --dry-run', plan()), [0, PLANNED, ''])
@@ -115,7 +116,12 @@ t.test('a roll-out that does not end at its revision is a failure', async t => {
     out: /boom.*fleetctl logs shop/s,
   })
   t.match(await rolling(404), { status: 1, out: /is removed/ })
-  const again = [app('running'), app('preparing', { good: 2 }), app('running', { failure: FAILURE })]
+  const again = [
+    app('running'),
+    ROLLBACK,
+    app('preparing', { good: 2 }),
+    app('running', { failure: FAILURE }),
+  ]
   t.equal(
     (await fleetctl('rollback shop 2', ...again)).status,
     1,
@@ -182,7 +188,13 @@ t.test('seeds go up after the plan', async t => {
 })
 
 t.test('rollback and undeploy wait for their end', async t => {
-  const turned = await fleetctl('rollback shop', app('rolling'), app('returning', BACK), app('running', BACK))
+  const turned = await fleetctl(
+    'rollback shop',
+    app('rolling'),
+    ROLLBACK,
+    app('returning', BACK),
+    app('running', BACK),
+  )
   t.strictSame([turned.status, turned.out], [0, 'rolling back to revision 1\nshop runs revision 1\n'])
   const home = { id: 'id2', name: 'core-02', isUp: true }
   const removing = [app('running', { home }), app('removing', { home })]
@@ -194,6 +206,29 @@ t.test('rollback and undeploy wait for their end', async t => {
   const gone = await fleetctl('undeploy shop --delete-data -y', ...removing, 404)
   t.strictSame([gone.status, gone.asked[1]], [0, 'DELETE /v1/apps/shop?data=delete'])
 })
+
+t.test(
+  'an older appd, which has neither route, rolls back only as shown and pulls for no dry run',
+  async t => {
+    const runs = app('running', { before: 1, services: [web([])] })
+    const shown =
+      "shop, from revision 2 back to 1\nnote: this machine's appd is too old to say which services, ports and routes change: all become as in that revision\n"
+    const questions = ['GET /v1/apps/shop', 'POST /v1/apps/shop/rollback-plan']
+    const dry = await fleetctl('rollback shop --dry-run --yes', runs, 404)
+    t.strictSame([dry.status, dry.out, dry.asked], [0, shown, questions])
+    const done = await fleetctl('rollback shop', runs, 404, runs, app('running', BACK))
+    t.strictSame([done.status, done.err, done.bodies.at(-1)], [0, shown, { revision: 1 }])
+    const late = await fleetctl('rollback shop', runs, 404, app('running', { good: 3, target: 3, before: 2 }))
+    t.strictSame([late.status, late.asked], [1, [...questions, questions[0]]])
+
+    const imagesOf = async (line: string, now: Answer) =>
+      (await fleetctl(line, 404, now, plan())).bodies[1].images
+    const standIn = { web: { reference: 'nginx', volumes: [], hasHealthCheck: false, startPeriodMs: 0 } }
+    t.strictSame(await imagesOf('deploy --dry-run', 404), standIn, 'a new app')
+    t.strictSame(await imagesOf('deploy --dry-run --pull', runs), standIn)
+    t.strictSame(await imagesOf('deploy --dry-run', runs), {}, 'the image that runs needs no pull')
+  },
+)
 
 t.test('apps says what is down, and why', async t => {
   const services = [
@@ -271,12 +306,16 @@ t.test('short names of the commands for units keep their meaning', async t => {
 
 t.test('the flags about data reach appd, and unused files are always named', async t => {
   const { bodies, out } = await fleetctl(
-    'deploy -y --abandon a --send /b --empty-data /c',
+    'deploy -y --abandon a --send /b --empty-data /c --share d',
     plan({ changes: [], reminders: ['unused'] }),
   )
   t.strictSame([bodies[0].abandon, bodies[0].send, bodies[0].emptyData], [['a'], ['/b'], ['/c']])
+  t.strictSame(bodies[0].share, ['d'])
   t.equal(out, 'shop: nothing to do\nnote: unused\n')
-  t.strictSame((await fleetctl('rollback --abandon a shop', app('running'))).bodies, [{ abandon: ['a'] }])
+  t.strictSame(
+    (await fleetctl('rollback --abandon a shop', app('running'), ROLLBACK, app('running'))).bodies,
+    [{ abandon: ['a'] }, { abandon: ['a'], plan: ROLLBACK }],
+  )
 })
 
 t.test('a broken export leaves the earlier one', async t => {

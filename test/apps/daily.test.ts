@@ -33,7 +33,7 @@ await t.test('the first plan names the differences, and a revision has its deplo
   await until(() => cluster.containers.length === 2)
   t.match(
     await laptop.fleetctl('apps shop'),
-    /\nseed +done .*\n {2}1: deployed 20\d\d-\d\d-\d\d \d\d:\d\d UTC by \S+@\S+\n$/s,
+    /\nseed +done .*\n {2}1: deployed 20\d\d-\d\d-\d\d \d\d:\d\d UTC by \S+@\S+\n {4}\+ /s,
   )
   t.equal(await laptop.fleetctl('deploy --yes'), '0 shop: nothing to do\n')
 })
@@ -84,11 +84,14 @@ await t.test('stop, start and restart take an app or a service', async t => {
   t.equal(await laptop.fleetctl('stop shop db'), '0 db is stopped already\n')
   t.match(
     await laptop.fleetctl('start shop'),
-    /^0 Unit shop.db.r1@1.service launched.*Unit shop.web.r1@1.service launched/s,
+    /^0 shop:\n.*Unit shop.db.r1@1.service launched.*Unit shop.web.r1@1.service launched/s,
   )
-  t.match(await laptop.fleetctl('restart shop web'), /^0 Unit shop.web.r1@1.service launched/)
+  t.match(
+    await laptop.fleetctl('restart shop web'),
+    /^0 shop:\n.*restarts .*\nUnit shop.web.r1@1.service launched/,
+  )
   t.strictSame(['web.r1@1', 'db.r1@1', 'seed.r1@1'].map(startsOf), [4, 2, 1])
-  t.match(await laptop.fleetctl('start shop seed'), /^0 seed runs again/)
+  t.match(await laptop.fleetctl('start shop seed'), /^0 shop:\n.*\nseed runs again/)
   t.equal(startsOf('seed.r1@1'), 2)
 })
 

@@ -88,7 +88,10 @@ test('fleetctl drain moves what can move, and undrain ends it', async t => {
     /^0 .*core-01 is drained; fleetctl undrain core-01 ends that\n$/s,
   )
   t.equal(containersOn(first), '')
-  t.equal(await laptop.fleetctl('undrain core-01'), '0 core-01 takes work again\n')
+  t.equal(
+    await laptop.fleetctl('undrain core-01'),
+    '0 core-01 is to take work again\ncore-01 takes work again\n',
+  )
   t.equal(await laptop.fleetctl('undrain core-01'), '0 core-01 is not drained\n')
   t.equal(
     await laptop.fleetctl('drain core-09'),

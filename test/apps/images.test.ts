@@ -113,16 +113,21 @@ test('all machines pull with the login, and only etcd has its password', async t
   t.match(await laptop.fleetctl(login), /^2 there is no terminal to ask on; .*--password-stdin\n$/)
   t.match(
     await laptop.fleetctl(`${login} --password-stdin`, `${PASSWORD}-wrong\n`),
-    /^1 cannot log in to r\.example:5000 as ci: .*unauthorized: .*Nothing was changed\n$/,
+    /^1 the cluster is to pull .*\ncannot log in to r\.example:5000 as ci: .*unauthorized: .*Nothing was changed\n$/,
   )
   t.strictSame(await cluster.ask('GET', '/v1/logins'), { logins: [] })
   const done = `the cluster pulls from ${REGISTRY} as ci\n`
-  t.equal(await laptop.onTerminal(login, `${PASSWORD}\r`), `0 Password of ci at ${REGISTRY}: \n${done}`)
+  const planned = `the cluster is to pull from ${REGISTRY} as ci`
+  const replacing = `${planned}, in place of the login of ci\n`
+  t.equal(
+    await laptop.onTerminal(login, `${PASSWORD}\r`),
+    `0 ${planned}\nPassword of ci at ${REGISTRY}: \n${done}`,
+  )
   t.equal(
     await laptop.onTerminal(login, 'x\x03'),
-    `1 Password of ci at ${REGISTRY}: \nNothing was changed.\n`,
+    `1 ${replacing}Password of ci at ${REGISTRY}: \nNothing was changed.\n`,
   )
-  t.equal(await laptop.fleetctl(`${login} --password-stdin`, `${PASSWORD}\n`), `0 ${done}`)
+  t.equal(await laptop.fleetctl(`${login} --password-stdin`, `${PASSWORD}\n`), `0 ${replacing}${done}`)
   t.equal(await laptop.fleetctl('login'), `0 REGISTRY\tUSER\n${REGISTRY}\tci\n`)
   const plan = await cluster.plan(project)
   await plan.deploy()
@@ -166,7 +171,10 @@ test('all machines pull with the login, and only etcd has its password', async t
   for (const form of [PASSWORD, btoa(`ci:${PASSWORD}`)]) t.notMatch(all, form)
 
   t.equal(await laptop.fleetctl('logout'), `1 the cluster has no login for docker.io; it has: ${REGISTRY}\n`)
-  t.equal(await laptop.fleetctl(`logout ${REGISTRY}`), `0 the cluster's login for ${REGISTRY} is removed\n`)
+  t.equal(
+    await laptop.fleetctl(`logout ${REGISTRY}`),
+    `0 the cluster is to pull from ${REGISTRY} without the login of ci\nthe cluster's login for ${REGISTRY} is removed\n`,
+  )
   t.match(await refusals(), 'no basic auth credentials')
   await etcd.keys.set('/_orlop/logins/new.example', '{"format":2,"username":"a","password":"b"}')
   t.strictSame(await cluster.ask('GET', '/v1/logins'), { logins: [{ registry: 'new.example' }] })

@@ -18,6 +18,8 @@ export interface ImageSources {
   keep?(reference: string): Promise<void>
   /** In milliseconds since 1970. Without it, no digest is too old. */
   now?(): number
+  /** A dry run has this. It is called in place of a pull or a build, and returns facts by service if it has a guess. */
+  guess?(image: ProjectImage, work: 'pull' | 'build'): Record<string, ImageFacts>
 }
 
 /** The records are by service, as in `PlanBody`. */
@@ -35,6 +37,7 @@ type Outcome =
   /** `refusal` stands if the client cannot bring the image. */
   | { kind: 'wanted'; wanted: WantedImage; refusal: string }
   | { kind: 'refused'; refusal: string }
+  | { kind: 'guessed'; images: Record<string, ImageFacts> }
 
 /** `planImages` finds one image for each name: one that the request brings, that runs, or that the registry has. */
 export async function planImages(
@@ -56,6 +59,10 @@ export async function planImages(
     const outcome: Outcome = given
       ? { kind: 'known', facts: given }
       : await outcomeOf(image, runs, request.pull, sources)
+    if (outcome.kind === 'guessed') {
+      Object.assign(planned.images, outcome.images)
+      continue
+    }
     if (outcome.kind === 'known') {
       await sources.keep?.(outcome.facts.reference)
       for (const service of image.services)
@@ -87,7 +94,7 @@ async function outcomeOf(
   image: ProjectImage,
   runs: PulledFacts | undefined,
   resolvesAgain: boolean,
-  { pull, now }: ImageSources,
+  { pull, now, guess }: ImageSources,
 ): Promise<Outcome> {
   const isBuilt = image.builders.length > 0
   const want = (refusal: string, reason?: string): Outcome => ({
@@ -95,6 +102,7 @@ async function outcomeOf(
     wanted: { isBuilt, ...(reason !== undefined && { reason }), ...(runs && !isBuilt && { running: runs }) },
     refusal,
   })
+  if (image.origin === 'build' && guess) return { kind: 'guessed', images: guess(image, 'build') }
   if (image.origin === 'build') return want('its image was not sent. Deploy it with fleetctl')
   if (image.origin === 'client')
     return want(
@@ -105,10 +113,12 @@ async function outcomeOf(
     // A copy that was sent stays the client's image, so that a rebuild is noticed and no registry replaces it.
     const isClients = isSent(runs) && image.missingDockerfile === undefined
     if (!isClients) return { kind: 'known', facts: runs }
+    if (isBuilt && guess) return { kind: 'guessed', images: guess(image, 'build') }
     return want(
       `${image.name} was sent from a computer, and this one lacks it. Add --pull to ask its registry`,
     )
   }
+  if (guess) return { kind: 'guessed', images: guess(image, 'pull') }
   try {
     return { kind: 'known', facts: await pull(image.name) }
   } catch (error) {

@@ -13,7 +13,8 @@ import type {
   ServiceBody,
 } from '#lib/apps/shapes.ts'
 import { PORT_CLOSED, UNHEALTHY } from '#lib/apps/status/lines.ts'
-import { deployText, lastExitText, memoryText, restartsOf } from './past.ts'
+import { lastExitText, memoryText, restartsOf } from './past.ts'
+import { changeLines, historyLines } from './revisions.ts'
 
 /** These characters end a line, steer a terminal, or turn the direction of the text. A tab does no harm. */
 const CONTROLS = /(?!\t)[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
@@ -36,11 +37,7 @@ function hex(char: string, digits: number): string {
 
 /** `planLines` shows the changes of a deploy. */
 export function planLines({ app, revision, changes }: PlanBody): string[] {
-  const width = Math.max(0, ...changes.filter(({ detail }) => detail !== '').map(({ name }) => name.length))
-  return [
-    `${app}, revision ${revision}`,
-    ...changes.map(({ sign, name, detail }) => `  ${sign} ${name.padEnd(width)}  ${detail}`),
-  ]
+  return [`${app}, revision ${revision}`, ...changeLines(changes)]
 }
 
 /** `failureLines` says why a roll-out failed, with the container's last lines. */
@@ -149,7 +146,7 @@ export function appLines(app: AppBody, now: number): string[] {
     ...entranceLines(app, now),
     ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is unreachable'}`]),
     ...(revisions.length === 0 ? [] : [`revisions: ${revisions.join(', ')}`]),
-    ...(app.history ?? []).map(({ revision }) => `  ${revision}: ${deployText(app, revision)}`),
+    ...historyLines(app),
     ...(failure === undefined
       ? []
       : [

@@ -1,9 +1,11 @@
+import { CONSENT_FLAGS } from '#lib/cli/consent.ts'
 import type { Command } from '../command.ts'
 import { flag, list } from './apps-flags.ts'
 
 export const ALERT_COMMANDS: readonly Omit<Command, 'run'>[] = [
   {
     name: 'alerts',
+    effect: 'changes',
     summary: 'Have the cluster send word of its troubles, or list those that are open',
     usage: '',
     description: `The cluster sends a message when a trouble of the dashboard has lasted 2 minutes, or 10 for a warning, and when it
@@ -33,6 +35,7 @@ fleetctl alerts`,
         usage: 'send nothing for this long, such as 2h; 0 ends it',
       },
       flag('json', 'print JSON'),
+      ...CONSENT_FLAGS,
     ],
   },
 ]

@@ -1,9 +1,11 @@
+import { CONSENT_FLAGS } from '#lib/cli/consent.ts'
 import type { Command } from '../command.ts'
 import { flag } from './apps-flags.ts'
 
 export const LOGIN_COMMANDS: readonly Omit<Command, 'run'>[] = [
   {
     name: 'login',
+    effect: 'changes',
     summary: 'Log the cluster in to a registry of images, or list its logins',
     usage: '[REGISTRY]',
     description: `Checks the login at the registry, and stores it in etcd. All machines then pull the images of apps with it.
@@ -17,13 +19,16 @@ fleetctl login`,
       flag('password-stdin', 'read the password or token from stdin; needed without a terminal'),
       flag('list', 'list the logins, without their passwords'),
       flag('json', 'list them as JSON'),
+      ...CONSENT_FLAGS,
     ],
   },
   {
     name: 'logout',
+    effect: 'changes',
     summary: "Remove the cluster's login for a registry",
     usage: '[REGISTRY]',
     description:
       'REGISTRY is Docker Hub by default. Machines keep the images that they have.\n\nfleetctl logout registry.example.com',
+    flags: CONSENT_FLAGS,
   },
 ]

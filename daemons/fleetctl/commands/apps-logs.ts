@@ -2,6 +2,7 @@ import type { Command } from '../command.ts'
 
 export const LOGS_COMMAND: Omit<Command, 'run'> = {
   name: 'logs',
+  effect: 'reads',
   summary: "Print the journals of an app's services",
   usage: 'APP [SERVICE]',
   description: `Prints the lines of all revisions, jobs and machines in the order of time. Each begins with its service and instance.

@@ -1,3 +1,4 @@
+import { CONSENT_FLAGS } from '#lib/cli/consent.ts'
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { Command, Context } from '../command.ts'
 import { Failure } from '../io.ts'
@@ -31,6 +32,7 @@ const JSON_FLAG = flag('json', 'print JSON')
 const DESCRIBED: readonly Omit<Command, 'run'>[] = [
   {
     name: 'deploy',
+    effect: 'changes',
     summary: 'Run a Compose file on the cluster, or change the app that it made',
     usage: '[FILE...]',
     description: `Shows a plan, asks, and rolls the services out by their health. If one fails, all roll back.
@@ -56,6 +58,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
       list(['empty-data'], 'PATH', 'a mounted path that becomes data without its content here'),
       list(['send'], 'PATH', 'a mounted path that was data, and is sent read-only from now on'),
       ABANDON,
+      list(['share'], 'DATA', 'a volume or path that services may write although another app does'),
       ...ROUTE_FLAGS,
       { names: ['home'], type: 'string', placeholder: 'MACHINE', usage: "the machine for the app's data" },
       {
@@ -67,7 +70,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
       flag('empty', 'with --home: start there without the old data'),
       flag('no-backup', 'make no point of the data first'),
       flag('pull', "resolve the images' tags again"),
-      flag('dry-run', 'stop after the plan'),
+      flag('dry-run', 'stop after the plan, for which no image is pulled or built'),
       flag('print', 'print the units of revision 1, and ask no cluster'),
       flag('json', 'with --print: print JSON, with the requests to Docker and their secrets'),
       YES,
@@ -76,29 +79,41 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
   },
   {
     name: 'apps',
+    effect: 'reads',
     summary: 'List the apps, or show the services of one',
-    usage: '[APP]',
-    description:
-      'With APP it also says why a service is down, and why the last roll-out failed.\n\nfleetctl apps\nfleetctl apps shop',
+    usage: '[APP [REVISION]]',
+    description: `With APP it also says why a service is down, why the last roll-out failed, and what each revision has changed.
+
+fleetctl apps
+fleetctl apps shop
+fleetctl apps shop 3     # the services, ports and routes of revision 3`,
     flags: [JSON_FLAG],
   },
   {
     name: 'rollback',
+    effect: 'changes',
     summary: 'Roll an app back to an earlier revision',
     usage: 'APP [REVISION]',
     description: `Rolls out the revision that ran before, or rolls back a roll-out in progress. Data is not rolled back.
+It shows the plan first, and asks on a terminal. fleetctl apps APP shows what each revision has changed.
 
 fleetctl rollback shop
 fleetctl rollback shop 3`,
-    flags: [ABANDON, NO_BLOCK],
+    flags: [ABANDON, ...CONSENT_FLAGS, NO_BLOCK],
   },
   {
     name: 'undeploy',
+    effect: 'changes',
     summary: 'Remove an app, but not its data',
     usage: 'APP',
     description:
       'The next deploy finds the data again.\n\nfleetctl undeploy shop\nfleetctl undeploy --delete-data shop',
-    flags: [flag('delete-data', 'delete its volumes and folders too'), YES, NO_BLOCK],
+    flags: [
+      flag('delete-data', 'delete its volumes and folders too'),
+      flag('dry-run', 'stop after the plan'),
+      YES,
+      NO_BLOCK,
+    ],
   },
   LOGS_COMMAND,
   ...LOGIN_COMMANDS,
@@ -107,6 +122,7 @@ fleetctl rollback shop 3`,
   ...BACKUP_COMMANDS,
   {
     name: 'exec',
+    effect: 'runs',
     summary: "Run a command in a service's container",
     usage: 'APP SERVICE COMMAND...',
     description: `Runs it in the first instance, by SSH. Input, terminal and exit status are passed on.
@@ -122,6 +138,7 @@ fleetctl exec shop db pg_dumpall -U postgres > shop.sql`,
   },
   {
     name: 'run',
+    effect: 'runs',
     summary: 'Run a command in a new container of a service',
     usage: 'APP SERVICE [COMMAND...]',
     description: `The container has the service's image, variables, files and data, but gets none of its requests. It is removed
@@ -134,6 +151,7 @@ fleetctl run -u root -e DEBUG=1 shop web sh`,
   },
   {
     name: 'export',
+    effect: 'reads',
     summary: "Write an archive of an app's data",
     usage: 'APP [FILE]',
     description: `Writes a tar for deploy --restore, to stdout or to FILE, which appears only when it is whole.

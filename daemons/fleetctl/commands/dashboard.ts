@@ -4,6 +4,7 @@ import { Failure } from '../io.ts'
 /** Its code is loaded only when it runs. */
 export const DASHBOARD_COMMAND: Command = {
   name: 'dashboard',
+  effect: 'reads',
   summary: 'Show the cluster on one page, in your browser',
   usage: '',
   description: `Prints an address, and serves the page there until Ctrl-C. The page says that all is well, or what is not

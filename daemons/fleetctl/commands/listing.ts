@@ -61,6 +61,7 @@ export function isGlobal({ name, options = [] }: UnitBody): boolean {
 export const LISTING_COMMANDS: readonly Command[] = [
   {
     name: 'list-units',
+    effect: 'reads',
     summary: 'List the current state of units in the cluster',
     usage: '',
     description: `Lists units that are loaded or started, with their systemd state: a line for each machine
@@ -82,6 +83,7 @@ fleetctl list-units --no-legend | grep failed`,
   },
   {
     name: 'list-unit-files',
+    effect: 'reads',
     summary: 'List the units that exist in the cluster',
     usage: '',
     description: `Lists all units with their desired and current state, whether they have a machine or not.
@@ -105,6 +107,7 @@ fleetctl list-unit-files --fields unit,dstate,reason   why units have no machine
   },
   {
     name: 'list-machines',
+    effect: 'reads',
     summary: 'List the machines in the cluster',
     usage: '',
     description: `Lists the active machines, with address and metadata.

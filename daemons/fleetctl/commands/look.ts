@@ -9,6 +9,7 @@ import { tabulate } from '../table.ts'
 export const LOOK_COMMANDS: readonly Command[] = [
   {
     name: 'cat',
+    effect: 'reads',
     summary: 'Output the contents of a submitted unit',
     usage: 'UNIT',
     description:
@@ -24,6 +25,7 @@ export const LOOK_COMMANDS: readonly Command[] = [
   },
   {
     name: 'why',
+    effect: 'reads',
     summary: 'Explain where a unit is scheduled, or why it is not',
     usage: 'UNIT',
     description: `Explains why a unit has its machine or none, and for each machine why it cannot run the unit.
@@ -52,6 +54,7 @@ fleetctl why hello.service`,
   },
   {
     name: 'events',
+    effect: 'reads',
     summary: 'Print changes in the cluster until interrupted',
     usage: '',
     description:

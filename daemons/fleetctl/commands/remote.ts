@@ -14,6 +14,7 @@ const MACHINE: FlagSpec = { names: ['machine'], type: 'string', usage: 'machine 
 export const REMOTE_COMMANDS: readonly Command[] = [
   {
     name: 'status',
+    effect: 'reads',
     summary: 'Output the status of one or more units in the cluster',
     usage: 'UNIT...',
     description: `Prints systemctl status from the unit's machine, or from each machine for a global unit.
@@ -25,6 +26,7 @@ fleetctl status --ssh hello.service`,
   },
   {
     name: 'journal',
+    effect: 'reads',
     summary: 'Print the journal of a unit in the cluster to stdout',
     usage: 'UNIT',
     description: `Prints the last lines of a unit's journal from the machine where it runs. A global unit has one on each.
@@ -45,6 +47,7 @@ fleetctl journal --lines 100 -f hello.service`,
   },
   {
     name: 'ssh',
+    effect: 'runs',
     summary: 'Open interactive shell on a machine in the cluster, or run a command there',
     usage: '[MACHINE|UNIT] [COMMAND...]',
     description: `Opens a shell on a machine, named by a prefix of its ID or by a unit that it runs.
@@ -63,6 +66,7 @@ fleetctl ssh --unit hello.service -- uptime`,
   },
   {
     name: 'fd-forward',
+    effect: 'runs',
     summary: 'Proxy stdin and stdout to a unix domain socket',
     usage: 'SOCKET',
     description: 'The far end of --tunnel.\n\nfleetctl fd-forward /var/run/fleet.sock',

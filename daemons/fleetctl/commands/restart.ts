@@ -1,3 +1,4 @@
+import { CONSENT_FLAGS } from '#lib/cli/consent.ts'
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { UnitOption } from '#lib/fleet/model.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
@@ -14,12 +15,14 @@ import { instancesOf, noUnits, patienceOf, tellLate, WAITING } from './common.ts
 import { isGlobal } from './listing.ts'
 import { restartThere, stopAndStart } from './original.ts'
 import { SSH_PORT } from './there.ts'
+import { mayChangeUnits, stepOf } from './unit-plan.ts'
 
 const ROLLING: FlagSpec = { names: ['rolling'], type: 'bool', usage: 'one after the other' }
 
 export const RESTART_COMMANDS: readonly Command[] = [
   {
     name: 'restart',
+    effect: 'changes',
     summary: 'Instruct systemd to restart one or more units in the cluster.',
     usage: 'UNIT...',
     description: `Restarts units where they run, and waits until they run again. A template stands for all its instances.
@@ -28,11 +31,12 @@ fleetctl restart hello.service
 fleetctl restart --rolling web@1.service web@2.service   one after the other
 fleetctl restart --rolling web@.service                  all of them, one after the other
 fleetctl restart --rolling agent.service                 a global unit machine by machine`,
-    flags: [...WAITING, ROLLING, SSH_PORT],
+    flags: [...WAITING, ROLLING, SSH_PORT, ...CONSENT_FLAGS],
     run: restart,
   },
   {
     name: 'update',
+    effect: 'changes',
     summary: 'Replace the contents of one or more units without changing their desired state',
     usage: 'UNIT...',
     description: `Takes the texts of units from local files. Units that run are restarted with the new text where they are, and
@@ -40,7 +44,7 @@ waited for. With a template, all its instances get the new text.
 
 fleetctl update hello.service
 fleetctl update --rolling web@.service   one after the other; the first that fails ends it`,
-    flags: [...WAITING, ROLLING],
+    flags: [...WAITING, ROLLING, ...CONSENT_FLAGS],
     run: update,
   },
 ]
@@ -66,6 +70,10 @@ async function restart(context: Context): Promise<number> {
       targets.push(...machines.map(machine => ({ unit, machines: [machine] })))
     } else targets.push({ unit, machines: undefined })
   }
+  const steps = [...new Set(targets.map(({ unit }) => unit))].map(unit =>
+    stepOf(unit, unit.desiredState === 'loaded' ? 'start' : 'restart'),
+  )
+  if (!(await mayChangeUnits(context, steps, 'Restart?'))) return 0
   for (const batch of isRolling ? targets.map(target => [target]) : [targets]) {
     const status = await restartAll(context, client, batch, patience)
     if (status !== 0) return status
@@ -165,6 +173,10 @@ async function update(context: Context): Promise<number> {
       else changes.push({ unit, options: local.options })
     }
   }
+  const steps = changes.map(({ unit }) =>
+    stepOf(unit, unit.desiredState === 'launched' ? 'replace and restart' : 'replace'),
+  )
+  if (!(await mayChangeUnits(context, steps, 'Update?'))) return 0
   for (const batch of flags.on('rolling') ? changes.map(change => [change]) : [changes]) {
     const status = await updateAll(context, client, batch, patience)
     if (status !== 0) return status

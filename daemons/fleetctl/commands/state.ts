@@ -1,3 +1,4 @@
+import { CONSENT_FLAGS } from '#lib/cli/consent.ts'
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { TargetState } from '#lib/fleet/model.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
@@ -11,6 +12,7 @@ import { Forgiving, type Patience, waitAll } from '../waits.ts'
 import { findUnits, inOrder, messageOf, noUnits, patienceOf, putAll, tellLate, WAITING } from './common.ts'
 import { type Brought, createAll } from './create.ts'
 import { isGlobal } from './listing.ts'
+import { isPlanShown, mayChangeUnits, planBring, readingOnce, stepOf } from './unit-plan.ts'
 
 const REPLACE: FlagSpec = {
   names: ['replace'],
@@ -25,6 +27,7 @@ const USAGE_STATUS = 2
 export const STATE_COMMANDS: readonly Command[] = [
   {
     name: 'submit',
+    effect: 'changes',
     summary: 'Upload one or more units to the cluster without starting them',
     usage: 'UNIT...',
     description: `Uploads unit files; they are not placed on a machine.
@@ -32,21 +35,23 @@ export const STATE_COMMANDS: readonly Command[] = [
 fleetctl submit hello.service
 fleetctl submit foo@.service                a template
 fleetctl submit --replace hello.service     with another text`,
-    flags: [REPLACE, SIGN],
+    flags: [REPLACE, SIGN, ...CONSENT_FLAGS],
     run: async context => await bring(context, 'inactive', ['inactive']),
   },
   {
     name: 'load',
+    effect: 'changes',
     summary: 'Schedule one or more units in the cluster, first submitting them if necessary.',
     usage: 'UNIT...',
     description: `Schedules units and loads them into systemd on their machines, without starting them.
 
 fleetctl load hello.service`,
-    flags: [REPLACE, SIGN, ...WAITING],
+    flags: [REPLACE, SIGN, ...WAITING, ...CONSENT_FLAGS],
     run: async context => await bring(context, 'loaded', ['inactive', 'loaded']),
   },
   {
     name: 'start',
+    effect: 'changes',
     summary:
       'Instruct systemd to start one or more units in the cluster, first submitting and loading if necessary.',
     usage: 'UNIT...',
@@ -57,36 +62,39 @@ fleetctl start hello.service
 fleetctl start foo@1.service foo@2.service
 fleetctl start --no-block hello.service
 fleetctl start --block-attempts=20 hello.service    wait 40 seconds at most`,
-    flags: [REPLACE, SIGN, ...WAITING],
+    flags: [REPLACE, SIGN, ...WAITING, ...CONSENT_FLAGS],
     run: async context => await bring(context, 'launched', ['inactive', 'loaded', 'launched']),
   },
   {
     name: 'stop',
+    effect: 'changes',
     summary: 'Instruct systemd to stop one or more units in the cluster.',
     usage: 'UNIT...',
     description:
       'Stops units and waits for that; they stay on their machines.\n\nfleetctl stop hello.service',
-    flags: WAITING,
+    flags: [...WAITING, ...CONSENT_FLAGS],
     run: async context => await lower(context, 'loaded', 'stop'),
   },
   {
     name: 'unload',
+    effect: 'changes',
     summary: 'Unschedule one or more units in the cluster.',
     usage: 'UNIT...',
     description:
       'Stops units and removes them from their machines; they stay in the cluster.\n\nfleetctl unload hello.service',
-    flags: WAITING,
+    flags: [...WAITING, ...CONSENT_FLAGS],
     run: async context => await lower(context, 'inactive', 'unload'),
   },
   {
     name: 'destroy',
+    effect: 'changes',
     summary: 'Destroy one or more units in the cluster',
     usage: 'UNIT...',
     description: `Stops units and removes them from the cluster. It waits until their machines have unloaded them.
 
 fleetctl destroy hello.service
 fleetctl destroy --no-block hello.service`,
-    flags: WAITING,
+    flags: [...WAITING, ...CONSENT_FLAGS],
     run: destroy,
   },
 ]
@@ -103,7 +111,12 @@ async function bring(
     return USAGE_STATUS
   }
   const client = await context.connect()
-  const creation: Creation = { io, client, replace: flags.on('replace'), replaceable }
+  const creation: Creation = { io: readingOnce(io), client, replace: flags.on('replace'), replaceable }
+  if (isPlanShown(context)) {
+    const { steps, isLossy } = await planBring(words, creation, wanted, flags.on('dry-run'))
+    // Whoever names a unit to start has said all. Only a lost text or a stop is worth a question.
+    if (!(await mayChangeUnits(context, steps, isLossy ? 'Go on?' : undefined))) return 0
+  }
   const units = await createAll(words, client, creation, wanted)
   if (wanted === 'inactive') return 0
   const word = wanted === 'loaded' ? 'load' : 'start'
@@ -208,6 +221,13 @@ async function lower(context: Context, wanted: TargetState, word: 'stop' | 'unlo
     isGlobal(unit) ? (unit.desiredState ?? 'inactive') : unit.currentState
   const refused = units.findIndex(unit => word === 'stop' && stateOf(unit) === 'inactive')
   const done = (refused < 0 ? units : units.slice(0, refused)).filter(unit => unit.desiredState !== wanted)
+  const steps = done.map(unit => stepOf(unit, word))
+  const refusal =
+    refused < 0 ? undefined : new Failure(`Unable to stop unit ${units[refused]!.name} in state inactive`)
+  if (!(await mayChangeUnits(context, steps, word === 'stop' ? 'Stop?' : 'Unload?'))) {
+    if (refusal !== undefined) throw refusal
+    return 0
+  }
   await putAll(
     client,
     done.map(({ name }) => ({ name, desiredState: wanted })),
@@ -216,7 +236,7 @@ async function lower(context: Context, wanted: TargetState, word: 'stop' | 'unlo
     if (isGlobal(unit)) io.out(`Triggered global unit ${unit.name} ${word}\n`)
     else if (patience === undefined) io.out(`Triggered unit ${unit.name} ${word}\n`)
   }
-  if (refused >= 0) throw new Failure(`Unable to stop unit ${units[refused]!.name} in state inactive`)
+  if (refusal !== undefined) throw refusal
   const names = done.map(({ name }) => name).join(' ')
   if (patience !== undefined) {
     const globals = new Set(done.filter(isGlobal).map(({ name }) => name))
@@ -242,6 +262,8 @@ async function destroy(context: Context): Promise<number> {
   const client = await context.connect()
   const patience = patienceOf(context, client)
   const units = await findUnits(context, client)
+  const steps = units.map(unit => stepOf(unit, 'destroy'))
+  if (!(await mayChangeUnits(context, steps, 'Destroy?'))) return 0
   const refused = new Set<string>()
   await inOrder(io, units, async ({ name }, { out, err }) => {
     try {

@@ -12,8 +12,11 @@ import type { Deployed, ImageFacts, Port, Route } from './revision.ts'
  *   GET    /v1/apps                       AppsBody
  *   GET    /v1/apps/APP[?after=TAG]       AppBody; with `after` it waits up to WAIT_MS_MAX for another tag
  *   POST   /v1/apps/APP/plan              DeployBody, lines to PlanBody
+ *   POST   /v1/apps/APP/dry-run           the same, but it pulls nothing and asks for no build
  *   POST   /v1/apps/APP/deploy            DeployBody with `index`, lines to AppBody; 409 if the head has changed
  *   POST   /v1/apps/APP/rollback          RollbackBody, AppBody
+ *   POST   /v1/apps/APP/rollback-plan     RollbackBody, RollbackPlan
+ *   POST   /v1/apps/APP/planned-rollback  RollbackBody with `plan`, AppBody; 409 if the plan would now be another
  *   POST   /v1/apps/APP/again             AgainBody, AppBody
  *   POST   /v1/apps/APP/run               RunBody, lines to OneOffBody
  *   DELETE /v1/apps/APP[?data=delete]     AppBody
@@ -137,6 +140,27 @@ export interface RollbackBody {
   revision?: number
   /** As in `DeployBody`. */
   abandon?: string[]
+  /** For `planned-rollback` only: the plan that was shown. */
+  plan?: RollbackPlan
+}
+
+export interface RollbackPlan {
+  app: string
+  revision: number
+  /** The revision that is left; 0 if none runs. */
+  from: number
+  /** When both were deployed. An app that is removed and deployed again counts from 1 again. */
+  deployedAt: number[]
+  changes: Change[]
+  notes: string[]
+}
+
+export interface RevisionBody {
+  revision: number
+  /** Its services, ports and routes, as a first deploy would show them. */
+  holds: Change[]
+  /** How it differs from the kept revision before it. The oldest has none. */
+  changes?: Change[]
 }
 
 /** `AgainBody` names a one-off service that is done, and is to run once more. */
@@ -184,6 +208,8 @@ export interface AppBody {
   revisions: number[]
   /** Those of them that have a record of their deploy. */
   history?: (Deployed & { revision: number })[]
+  /** Only in the answer about one app that does not wait. An older appd leaves it out. */
+  contents?: RevisionBody[]
   touched: string[]
   /** It rises when a restore or a move begins, and again when its data has arrived. */
   generation?: number

@@ -54,7 +54,7 @@ async function commands(t, lab) {
     '7 two more 65534\nrow\n',
   )
   t.match(await lab.shown('start', 'shop'), /^0 /)
-  t.match(await lab.shown('start', 'shop', 'seed'), /^0 seed runs again/)
+  t.match(await lab.shown('start', 'shop', 'seed'), /^0 .*seed runs again/s)
   t.equal(await lab.said('exec', 'shop', 'web', 'cat', '/rows/list'), 'row\nrow\n')
   t.equal((await lab.said('logs', 'shop', 'web')).match(/two starts/g).length, 3)
   t.strictSame(await lab.lines('docker ps -aq --filter label=orlop.one-off', [MACHINE]), [])

@@ -91,7 +91,7 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   })
   const deploy = ['--deploy', 'compose.yaml', '--route', `${URL.slice(0, -1)}=web:80`]
   const created = await ann.said('create', ...servers.map(({ dest }) => dest), ...flags, ...deploy)
-  await ann.said('fleetctl', 'alerts', '--to', `http://${await site.expose(ntfy.port)}/${TOPIC}`)
+  await ann.said('fleetctl', 'alerts', '--yes', '--to', `http://${await site.expose(ntfy.port)}/${TOPIC}`)
   const on = (index: number, command: string) => ann.ssh(`core@${servers[index]!.address}`, command)
   const group = (index: number, rest: string) =>
     on(

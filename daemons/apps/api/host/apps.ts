@@ -2,11 +2,13 @@
 
 import { json } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
 import type { Head, Home } from '#lib/apps/head.ts'
 import { lastMounts } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import { machinesNamed } from '#lib/apps/plan/home.ts'
-import { headForAgain, headForRollback, headForUndeploy } from '#lib/apps/rollout/begin.ts'
+import { contentsOf, planRollback } from '#lib/apps/plan/rollback.ts'
+import { headForAgain, headForUndeploy } from '#lib/apps/rollout/begin.ts'
 import { type AppState, type FleetView, stateOf, unitsByService, versionOf } from '#lib/apps/rollout/view.ts'
 import {
   type AgainBody,
@@ -27,6 +29,7 @@ import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
 import type { Mesh } from '../../units/host/mesh.ts'
 import type { Backups } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
+import { dryRun } from '../dry-run.ts'
 import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
 import type { Exchange } from './exchange.ts'
@@ -91,6 +94,11 @@ export function appRoutes(parts: Parts): Route[] {
       const request = readDeploy(name, await exchange.json())
       await exchange.lines(progress => plan(request, planning(name, progress, exchange.signal)))
     }),
+    // An older appd would ignore a new field of the plan's request, and pull. It refuses a new route.
+    route('POST', '/v1/apps/*/dry-run', async (exchange, name) => {
+      const request = readDeploy(name, await exchange.json())
+      await exchange.lines(progress => dryRun(request, planning(name, progress, exchange.signal)))
+    }),
     route('POST', '/v1/apps/*/deploy', async (exchange, name) => {
       const request = readDeploy(name, await exchange.json())
       await exchange.lines(async progress => {
@@ -99,10 +107,16 @@ export function appRoutes(parts: Parts): Route[] {
       })
     }),
     route('POST', '/v1/apps/*/rollback', async (exchange, name) => {
-      const { revision, abandon = [] } = ((await exchange.json()) ?? {}) as RollbackBody
-      if (!Array.isArray(abandon)) throw new Refusal(400, 'the request has an invalid abandon')
-      exchange.send(await change(parts, name, (app, view) => headForRollback(app, revision, view, abandon)))
+      const [request, apps] = [await readRollback(exchange), await allApps(store)]
+      exchange.send(await change(parts, name, (app, view) => planRollback(app, request, { view, apps }).head))
     }),
+    route('POST', '/v1/apps/*/rollback-plan', async (exchange, name) => {
+      const [request, app] = [await readRollback(exchange), await existing(parts, name)]
+      exchange.send(planRollback(app, request, { view: await fleet.look(), apps: await allApps(store) }).plan)
+    }),
+    route('POST', '/v1/apps/*/planned-rollback', async (exchange, name) =>
+      exchange.send(await rollBackAsPlanned(parts, name, await readRollback(exchange))),
+    ),
     route('POST', '/v1/apps/*/again', async (exchange, name) => {
       const { service } = ((await exchange.json()) ?? {}) as AgainBody
       exchange.send(await change(parts, name, app => headForAgain(app, service)))
@@ -118,6 +132,24 @@ export function appRoutes(parts: Parts): Route[] {
     ),
     route('POST', '/v1/uploads', exchange => upload(parts, exchange)),
   ]
+}
+
+async function readRollback(exchange: Exchange): Promise<RollbackBody> {
+  const request = ((await exchange.json()) ?? {}) as RollbackBody
+  if (!Array.isArray(request.abandon ?? [])) throw new Refusal(400, 'the request has an invalid abandon')
+  return { ...request, abandon: request.abandon ?? [] }
+}
+
+/** The plans are compared, and not the head's index: that rises at each step of the roll-out that is to be reversed. */
+async function rollBackAsPlanned(parts: Parts, name: string, request: RollbackBody): Promise<AppBody> {
+  const { plan: shown } = request
+  if (typeof shown?.revision !== 'number') throw new Refusal(400, 'the request lacks its plan')
+  const apps = await allApps(parts.store)
+  return await change(parts, name, (app, view) => {
+    const { head, plan } = planRollback(app, { ...request, revision: shown.revision }, { view, apps })
+    if (isDeepStrictEqual(plan, shown)) return head
+    throw new Refusal(409, `${name} has changed since the plan`, 'run the command again to see the new one')
+  })
 }
 
 function describe({ ingress }: Parts, app: AppState, view: FleetView, lastLine?: LastLine): AppBody {
@@ -190,7 +222,8 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
     })
     const lines = new Map<string, string>()
     for (const [unit, last] of asked) lines.set(unit, (await last)[0] ?? '')
-    return { ...describe(parts, app, view, unit => lines.get(unit) ?? ''), tag: status.tag }
+    const described = describe(parts, app, view, unit => lines.get(unit) ?? '')
+    return { ...described, contents: contentsOf(app), tag: status.tag }
   }
   if (status.tag !== after) return status
   const changed = Promise.withResolvers<void>()

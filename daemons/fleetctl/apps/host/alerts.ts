@@ -3,17 +3,21 @@ import { noticeLine } from '#lib/alerts/text.ts'
 import { parseDuration } from '#lib/cli/duration.ts'
 import type { Flags } from '#lib/cli/flags.ts'
 import { clockText, counted } from '#lib/troubles/words.ts'
+import { alertHosts } from '../../../apps/client.ts'
 import type { Context } from '../../command.ts'
+import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
 import { jsonText, linesText } from '../text.ts'
-import type { Appd } from './appd.ts'
+import { type Appd, AppdError, isPassing } from './appd.ts'
 
 /** `alerts` runs the command of that name. */
-export async function alerts({ flags, words, io }: Context, appd: Appd): Promise<number> {
+export async function alerts(context: Context, appd: Appd): Promise<number> {
+  const { flags, words, io } = context
   // The word may be a URL, so it is not quoted.
   if (words.length > 0) throw new Failure('alerts takes only flags; put --to before each URL', 2)
   const change = changeOf(flags)
   const isChange = Object.keys(change).length > 0
+  if (isChange && !(await mayProceed(context, await planOf(change, flags, appd), 'Go on?'))) return 0
   const body = await (isChange
     ? appd.json<AlertsBody>('POST', '/v1/alerts', change)
     : appd.json<AlertsBody>('GET', '/v1/alerts'))
@@ -39,6 +43,32 @@ function changeOf(flags: Flags): AlertsChange {
     ...(muteMs !== undefined && { muteMs }),
     ...(flags.on('test') && { test: true }),
   }
+}
+
+async function planOf(change: AlertsChange, flags: Flags, appd: Appd): Promise<string[]> {
+  const { to, ping } = alertHosts(change)
+  const old = await appd.json<AlertsBody>('GET', '/v1/alerts').catch(error => {
+    // --to replaces settings that cannot be read.
+    if (change.to !== undefined && error instanceof AppdError && !isPassing(error)) return undefined
+    throw error
+  })
+  const [oldTo, oldPing] = [old?.to.map(({ host }) => host) ?? [], old?.ping?.host]
+  const replacing = (hosts: readonly string[]): string =>
+    hosts.length === 0 ? '' : `, in place of ${hosts.join(', ')}`
+  const tested = [
+    ...(change.to !== undefined ? to : change.test ? oldTo : []),
+    ...(change.ping !== undefined ? [ping] : change.test ? [oldPing] : []),
+  ].filter(host => host !== undefined)
+  const muting =
+    change.muteMs === 0 ? 'the muting is to end' : `alerts are to be muted for ${flags.text('mute')}`
+  return [
+    change.to && `alerts are to go to ${to.join(', ') || 'nobody'}${replacing(oldTo)}`,
+    change.ping !== undefined &&
+      `the ping is to go to ${ping ?? 'nobody'}${replacing(oldPing ? [oldPing] : [])}`,
+    change.name !== undefined && `the cluster's name in messages is to be ${JSON.stringify(change.name)}`,
+    change.muteMs !== undefined && muting,
+    (change.test || tested.length > 0) && `a test is to be sent to ${tested.join(', ') || 'nobody'}`,
+  ].filter(line => typeof line === 'string')
 }
 
 function settingLines({ name, to, ping, mutedUntil }: AlertsBody, isTested: boolean, now: number): string[] {

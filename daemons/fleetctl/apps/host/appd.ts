@@ -150,6 +150,11 @@ export function isPassing(error: unknown): error is Failure {
   return error instanceof Failure && !(error instanceof AppdError && error.code >= 400 && error.code < 500)
 }
 
+/** `isUnknownPath` tells whether appd is too old for a request about an app that exists. */
+export function isUnknownPath(error: unknown): boolean {
+  return error instanceof AppdError && error.code === 404
+}
+
 /** `appPath` returns the path of an app in the API. */
 export function appPath(name: string): string {
   return `/v1/apps/${encodeURIComponent(name)}`

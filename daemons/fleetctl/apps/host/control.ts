@@ -1,18 +1,22 @@
 // `start`, `stop` and `restart` of an app or a service. The commands for units do the work, and the waiting.
 
 import { unitName } from '#lib/apps/names.ts'
-import type { AgainBody, AppBody, InstanceBody, ServiceBody } from '#lib/apps/shapes.ts'
+import type { AgainBody, AppBody, Change, InstanceBody, ServiceBody } from '#lib/apps/shapes.ts'
 import { Flags } from '#lib/cli/flags.ts'
 import type { Command, Context } from '../../command.ts'
 import { RESTART_COMMANDS } from '../../commands/restart.ts'
 import { STATE_COMMANDS } from '../../commands/state.ts'
+import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
+import { changeLines } from '../revisions.ts'
 import { linesText } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
 import { changesOf } from './follow.ts'
 import { existing, serviceOf } from './named.ts'
 
 type Verb = 'start' | 'stop' | 'restart'
+
+const QUESTIONS: Readonly<Record<Verb, string>> = { start: 'Start?', stop: 'Stop?', restart: 'Restart?' }
 
 /** `control` returns the command. Services start after those that they depend on, and stop before them. */
 export function control(verb: Verb): (context: Context, appd: Appd) => Promise<number> {
@@ -30,11 +34,18 @@ export function control(verb: Verb): (context: Context, appd: Appd) => Promise<n
     // Work that is done is repeated only by its name.
     const services = named.length > 0 ? named : app.services.filter(one => one.kind !== 'job' && !one.isDone)
     const ordered = inOrder(app.services).filter(service => services.includes(service))
-    for (const service of verb === 'stop' ? ordered.toReversed() : ordered) {
+    if (verb === 'stop') ordered.reverse()
+    const plan = ordered.flatMap(service => planOf(verb, service))
+    const lines = plan.length > 0 ? [`${app.name}:`, ...changeLines(plan)] : []
+    if (lines.length === 0 && context.flags.on('dry-run')) lines.push(`${app.name}: nothing to do`)
+    if (!(await mayProceed(context, lines, plan.length > 0 ? QUESTIONS[verb] : undefined))) return 0
+    // The commands for units must not ask again.
+    const agreed = { ...context, io: { ...context.io, ask: undefined } }
+    for (const service of ordered) {
       const status =
         service.isDone && verb !== 'stop'
-          ? await again(app, service, context, appd)
-          : await apply(verb, service, context)
+          ? await again(app, service, agreed, appd)
+          : await apply(verb, service, agreed)
       if (status !== 0) return status
     }
     if (services.length === 0) context.io.out(linesText([`${app.name} has no service that keeps running`]))
@@ -42,22 +53,36 @@ export function control(verb: Verb): (context: Context, appd: Appd) => Promise<n
   }
 }
 
-async function apply(
-  verb: Verb,
-  { name, instances, why, isDone }: ServiceBody,
-  context: Context,
-): Promise<number> {
+/** `unitsOf` returns the units that are stopped, and those of the others that a command stops or restarts. */
+function unitsOf(verb: Verb, { instances }: ServiceBody): { stopped: string[]; due: string[] } {
   const unitsWith = (holds: (instance: InstanceBody) => boolean): string[] => [
     ...new Set(instances.filter(holds).map(({ unit }) => unit)),
   ]
+  return {
+    stopped: unitsWith(({ state }) => state === 'stopped'),
+    due: unitsWith(
+      one => one.state !== 'stopped' && (verb !== 'start' || one.state === 'failed' || one.hasEnded === true),
+    ),
+  }
+}
+
+function planOf(verb: Verb, service: ServiceBody): Change[] {
+  const { name, isDone } = service
+  if (isDone && verb !== 'stop') return [{ sign: '~', name, detail: 'runs again' }]
+  const { stopped, due } = unitsOf(verb, service)
+  const told = (action: string, units: string[]): string[] =>
+    units.length === 0 ? [] : [`${action} ${units.join(', ')}`]
+  const parts = verb === 'stop' ? told('stops', due) : [...told('starts', stopped), ...told('restarts', due)]
+  return parts.length === 0 ? [] : [{ sign: '~', name, detail: parts.join('; ') }]
+}
+
+async function apply(verb: Verb, service: ServiceBody, context: Context): Promise<number> {
+  const { name, instances, why, isDone } = service
   const run = async (command: Verb, units: string[]): Promise<number> => {
     const own = [...STATE_COMMANDS, ...RESTART_COMMANDS].find(one => one.name === command)!
     return units.length === 0 ? 0 : await own.run({ ...context, words: units, flags: flagsFor(own, context) })
   }
-  const stopped = unitsWith(({ state }) => state === 'stopped')
-  const due = unitsWith(
-    one => one.state !== 'stopped' && (verb !== 'start' || one.state === 'failed' || one.hasEnded === true),
-  )
+  const { stopped, due } = unitsOf(verb, service)
   if (verb === 'restart' && instances.length === 0 && why !== '')
     throw new Failure(`${name} has no instance: it ${why}`)
   if (due.length === 0 && (verb === 'stop' || stopped.length === 0))

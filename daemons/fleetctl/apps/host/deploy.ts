@@ -14,6 +14,7 @@ import { Failure } from '../../io.ts'
 import { jsonText, linesText, planLines } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
 import { readChoices, requireKnownChoices } from './choices.ts'
+import { askDryRun } from './dry-run.ts'
 import { begin, confirm, follow, requireTerminal, whenAvailable } from './follow.ts'
 import { type Gathered, OwnImages } from './images.ts'
 import { readProject } from './project.ts'
@@ -42,6 +43,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     pull: flags.on('pull'),
     ...pathFlags(flags),
     ...(flags.given('abandon') && { abandon: [...flags.all('abandon')] }),
+    ...(flags.given('share') && { share: [...flags.all('share')] }),
     ...(home !== '' && { home }),
     ...(flags.on('no-backup') && { skipsBackup: true }),
     ...(flags.on('empty') && { start: 'empty' }),
@@ -49,7 +51,13 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
   }
   await using own = new OwnImages(io)
   const ask = (request: DeployBody) =>
-    whenAvailable(() => appd.lines<PlanBody>(`${appPath(project.name)}/plan`, request), io)
+    whenAvailable(
+      () =>
+        flags.on('dry-run')
+          ? askDryRun(request, appd)
+          : appd.lines<PlanBody>(`${appPath(project.name)}/plan`, request),
+      io,
+    )
   const plan = await planWithImages(body, ask, ({ unsent, wanted, arch }) =>
     own.gather(read, unsent, wanted, arch),
   )
@@ -98,7 +106,7 @@ async function checkFlags(context: Context): Promise<ChoiceChanges> {
   // An unset variable in a script must not turn into another app, or into a deploy without its data.
   for (const name of ['project-name', 'home', 'restore'])
     if (flags.given(name) && flags.text(name) === '') throw new Failure(`--${name} has an empty value`, 2)
-  for (const name of ['send', 'empty-data', 'abandon'])
+  for (const name of ['send', 'empty-data', 'abandon', 'share'])
     if (flags.all(name).includes('')) throw new Failure(`--${name} has an empty value`, 2)
   const both = pathFlags(flags).emptyData?.find(path =>
     flags.all('data').some(other => other !== '' && resolve(other) === path),

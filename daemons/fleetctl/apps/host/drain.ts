@@ -7,6 +7,7 @@ import { DRAINED_KEY, isRestarting } from '#lib/fleet/drain.ts'
 import type { MachineBody } from '#lib/fleet/shapes.ts'
 import type { Client } from '../../client.ts'
 import type { Context } from '../../command.ts'
+import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
 import { type DrainPlan, drainedUnits, drainLines, endLines } from '../drain.ts'
 import { jsonText, linesText } from '../text.ts'
@@ -35,6 +36,7 @@ export async function drain(context: Context, appd: Appd): Promise<number> {
   const say = (lines: string[]): void => io[flags.on('json') ? 'err' : 'out'](linesText(lines))
   io.out(flags.on('json') ? jsonText(plan) : linesText(drainLines(plan)))
   if (flags.on('dry-run')) return 0
+  await mayProceed(context, [], 'Drain?')
   await client.setMetadata!(machine.id, DRAINED_KEY, 'yes')
   if (flags.on('no-block')) return 0
 
@@ -69,9 +71,16 @@ export async function drain(context: Context, appd: Appd): Promise<number> {
 
 /** `undrain` takes the mark of `drain` away. */
 export async function undrain(context: Context, appd: Appd): Promise<number> {
+  const { flags } = context
   const client = await context.connect()
   const { id, name, metadata = {} } = await machineNamed(context, 'undrain', client, appd)
   const wasDrained = metadata[DRAINED_KEY] !== undefined
+  const plan = wasDrained
+    ? [`${name} is to take work again`]
+    : flags.on('dry-run')
+      ? [`${name} is not drained`]
+      : []
+  if (!(await mayProceed(context, plan, wasDrained ? 'Undrain?' : undefined))) return 0
   if (wasDrained) await client.setMetadata!(id, DRAINED_KEY, undefined)
   const state = isRestarting({ metadata })
     ? 'is about to restart, and takes work again after that'

@@ -6,6 +6,7 @@ import { DOCKER_HUB, readRegistry } from '#lib/apps/images/reference.ts'
 import { type LoginBody, type LoginsBody, PASSWORD_BYTES_MAX } from '#lib/apps/shapes.ts'
 import { describeFailure } from '#lib/errors.ts'
 import type { Context } from '../../command.ts'
+import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
 import { tabulate } from '../../table.ts'
 import { jsonText, linesText } from '../text.ts'
@@ -21,8 +22,12 @@ export async function login(context: Context, appd: Appd): Promise<number> {
   if (flags.on('list') || flags.on('json')) throw new Failure(`usage: fleetctl ${LOGIN_USAGE}`, 2)
   const [registry, username] = [registryIn(words, LOGIN_USAGE), flags.text('username')]
   if (username === '') throw new Failure('the user is missing; add -u USER', 2)
-  if (!io.isTerminal && !flags.on('password-stdin'))
+  if (!io.isTerminal && !flags.on('password-stdin') && !flags.on('dry-run'))
     throw new Failure('there is no terminal to ask on; pipe the password in, and add --password-stdin', 2)
+  const old = await loginAt(registry, appd)
+  const plan = `the cluster is to pull from ${registry} as ${username}${old ? `, in place of ${userOf(old)}` : ''}`
+  // The prompt for the password is the question.
+  if (!(await mayProceed(context, [plan]))) return 0
   const password = io.isTerminal
     ? await askPassword(`Password of ${username} at ${registry}: `)
     : await readInput()
@@ -33,11 +38,28 @@ export async function login(context: Context, appd: Appd): Promise<number> {
 }
 
 /** `logout` removes a login of the cluster. */
-export async function logout({ words, io }: Context, appd: Appd): Promise<number> {
+export async function logout(context: Context, appd: Appd): Promise<number> {
+  const { words, io } = context
   const registry = registryIn(words, 'logout [REGISTRY]')
+  const { logins } = await appd.json<LoginsBody>('GET', '/v1/logins')
+  const old = logins.find(one => one.registry === registry)
+  if (old === undefined) {
+    const others = logins.map(one => one.registry).join(', ') || 'none'
+    throw new Failure(`the cluster has no login for ${registry}; it has: ${others}`)
+  }
+  const plan = `the cluster is to pull from ${registry} without ${userOf(old)}`
+  if (!(await mayProceed(context, [plan], 'Log out?'))) return 0
   await appd.json('DELETE', pathOf(registry))
   io.out(`the cluster's login for ${registry} is removed\n`)
   return 0
+}
+
+async function loginAt(registry: string, appd: Appd): Promise<{ username?: string } | undefined> {
+  return (await appd.json<LoginsBody>('GET', '/v1/logins')).logins.find(one => one.registry === registry)
+}
+
+function userOf({ username }: { username?: string }): string {
+  return username === undefined ? 'its unreadable login' : `the login of ${username}`
 }
 
 async function list({ flags, io }: Context, appd: Appd): Promise<number> {

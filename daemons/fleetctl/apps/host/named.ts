@@ -12,6 +12,12 @@ export function operands({ words }: Context, min: number, max: number, usage: st
   return words
 }
 
+/** `revisionIn` reads the number of a revision. @throws Failure */
+export function revisionIn(word: string): number {
+  if (/^[1-9]\d{0,8}$/.test(word)) return Number(word)
+  throw new Failure('a revision is a number; fleetctl apps APP lists them', 2)
+}
+
 /** `existing` returns an app. @throws Failure with the nearest name */
 export async function existing(appd: Appd, name: string, what = 'app'): Promise<AppBody> {
   const app = await appd.app(name)

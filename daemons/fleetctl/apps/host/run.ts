@@ -1,6 +1,8 @@
 import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
 import type { Context } from '../../command.ts'
+import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
+import { revisionLines, undeployLines } from '../revisions.ts'
 import { appLines, appsLines, jsonText, linesText } from '../text.ts'
 import { Appd, appPath } from './appd.ts'
 import { control } from './control.ts'
@@ -9,7 +11,8 @@ import { exec, runOnce } from './exec.ts'
 import { begin, confirm, follow, requireTerminal } from './follow.ts'
 import { login, logout } from './login.ts'
 import { printLogs } from './logs.ts'
-import { existing, operands } from './named.ts'
+import { existing, operands, revisionIn } from './named.ts'
+import { rollback } from './rollback.ts'
 
 type Run = (context: Context, appd: Appd) => Promise<number>
 
@@ -50,32 +53,31 @@ export async function runApps(command: string, context: Context): Promise<number
 }
 
 async function apps(context: Context, appd: Appd): Promise<number> {
-  const [name] = operands(context, 0, 1, 'apps [APP]')
+  const { flags, io } = context
+  const [name, number] = operands(context, 0, 2, 'apps [APP [REVISION]]')
+  if (number !== undefined) {
+    const [revision, app] = [revisionIn(number), await existing(appd, name!)]
+    const lines = revisionLines(app, revision)
+    io.out(
+      flags.on('json') ? jsonText(app.contents?.find(one => one.revision === revision)) : linesText(lines),
+    )
+    return 0
+  }
   const body = name === undefined ? await appd.json<AppsBody>('GET', '/v1/apps') : await existing(appd, name)
   const lines = 'apps' in body ? appsLines(body) : appLines(body, Date.now())
-  context.io.out(context.flags.on('json') ? jsonText(body) : linesText(lines))
+  io.out(flags.on('json') ? jsonText(body) : linesText(lines))
   return 0
 }
 
-async function rollback(context: Context, appd: Appd): Promise<number> {
-  const [name, number] = operands(context, 1, 2, 'rollback APP [REVISION]')
-  if (number !== undefined && !/^[1-9]\d{0,8}$/.test(number))
-    throw new Failure('a revision is a number; fleetctl apps APP lists them', 2)
-  const abandon = context.flags.all('abandon')
-  const body = {
-    ...(number !== undefined && { revision: Number(number) }),
-    ...(abandon.length > 0 && { abandon }),
-  }
-  const app = await existing(appd, name!)
-  const send = () => appd.json<AppBody>('POST', `${appPath(app.name)}/rollback`, body)
-  return await follow(appd, await begin(app.name, send, context.io), context)
-}
-
 async function undeploy(context: Context, appd: Appd): Promise<number> {
+  const { flags } = context
   const [word] = operands(context, 1, 1, 'undeploy APP')
-  requireTerminal(context)
-  const { name, home } = await existing(appd, word!)
-  const deletes = context.flags.on('delete-data')
+  if (!flags.on('dry-run')) requireTerminal(context)
+  const app = await existing(appd, word!)
+  const { name, home } = app
+  const deletes = flags.on('delete-data')
+  const plan = undeployLines(app, deletes)
+  if (!(await mayProceed(context, plan))) return 0
   const data =
     home === undefined
       ? '?'
@@ -83,6 +85,9 @@ async function undeploy(context: Context, appd: Appd): Promise<number> {
         ? `, and DELETE its data on ${home.name}?`
         : `? Its data stays on ${home.name}.`
   await confirm(context, `Remove ${name}${data}`)
+  // The question may have waited for long, while somebody deployed or moved the app.
+  if (!flags.on('yes') && `${undeployLines(await existing(appd, name), deletes)}` !== `${plan}`)
+    throw new Failure(`${name} has changed since the plan; run the command again to see the new one`)
   const send = () => appd.json<AppBody>('DELETE', appPath(name) + (deletes ? '?data=delete' : ''))
   const status = await follow(appd, await begin(name, send, context.io), context)
   const { backups } = deletes

@@ -99,7 +99,7 @@ export function headForRollback(
     const lack = number === undefined ? 'no revision that ran before' : `no revision ${number}`
     throw new UserError(`${name} has ${lack}`, `its revisions are: ${kept}`)
   }
-  // A rollback shows no plan and uploads nothing, so it must not make data.
+  // A rollback uploads nothing, so it must not make data.
   const lacking = revision.data.map(keyOf).find(key => !head.made.includes(key))
   if (lacking !== undefined)
     throw new UserError(
