@@ -17,6 +17,7 @@ import { hasMounts, mountPointOf } from './disk.ts'
 import { lackRefusals } from './given.ts'
 import { keysOf, type Ledger, Ledgers } from './ledgers.ts'
 import { isInUse, meeting } from './neighbours.ts'
+import { setAside, withOld } from './old.ts'
 import { holdsAnything, STAGED } from './unpack.ts'
 
 /** etcd and the journal may share the disk, so a point never takes its last bytes. */
@@ -189,26 +190,16 @@ export class Replacement {
           `the unpacked point is gone from ${this.#options.machine.name}`,
           'run the command again',
         )
-      // A swap that has begun must end. Before that, an app that has come to use the data would lose it.
-      const keys = before.swappingIn === generation ? [] : unpacked.parts.map(({ key }) => key)
-      const [taken] = await this.#options.data.neighbours.sharedOf(app, keys)
-      if (taken !== undefined)
-        throw new UserError(
-          `${taken} has become data of another app on ${this.#options.machine.name}`,
-          'choose another machine',
-        )
+      // A swap that has begun must end, so all that can refuse it comes first.
+      if (before.swappingIn !== generation) await this.#requireSwappable(app, unpacked.parts)
       const old = withOld(before, unpacked.parts, generation, savedIn === generation)
       await this.#ledgers.save(app, { ...before, old, swappingIn: generation })
       for (const { key, path } of unpacked.parts) {
-        const fresh = `${path}${STAGED}/${basename(placeOf(key))}`
+        const fresh = unpackedPath(key, path)
         if ((await unlessAbsent(lstat(fresh))) !== undefined) {
           await setAside(path, generation)
           await rename(fresh, path)
-        } else if (before.swappingIn !== generation || !(await isThere(path)))
-          throw new UserError(
-            `${key} was unpacked, and is missing`,
-            'mount its disk, and run the command again',
-          )
+        } else if (!(await isThere(path))) throw missing(key)
         await unlessAbsent(rmdir(path + STAGED))
         await syncDirectory(dirname(path))
       }
@@ -225,6 +216,21 @@ export class Replacement {
       })
       return unpacked.made
     })
+  }
+
+  async #requireSwappable(app: string, parts: readonly { key: string; path: string }[]): Promise<void> {
+    const { data, machine } = this.#options
+    for (const { key, path } of parts)
+      if ((await unlessAbsent(lstat(unpackedPath(key, path)))) === undefined) throw missing(key)
+    const [taken] = await data.neighbours.sharedOf(
+      app,
+      parts.map(({ key }) => key),
+    )
+    if (taken !== undefined)
+      throw new UserError(
+        `${taken} has become data of another app on ${machine.name}`,
+        'choose another machine',
+      )
   }
 
   apps(): Promise<string[]> {
@@ -310,34 +316,10 @@ export class Replacement {
   }
 }
 
-function oldName(path: string, generation: number): string {
-  return `${path}.orlop-old-${generation}`
+function unpackedPath(key: string, path: string): string {
+  return `${path}${STAGED}/${basename(placeOf(key))}`
 }
 
-function withOld(
-  { old = [], created }: Ledger,
-  parts: readonly { key: string; path: string }[],
-  generation: number,
-  isHeld: boolean,
-) {
-  const all = parts.map(({ key, path }) => {
-    // A volume's `device` is a folder that may be older than the volume.
-    const isOwn = created.includes(key) && (volumeOf(key) === undefined || basename(path) === '_data')
-    return { path: oldName(path, generation), generation, isHeld, isOwn }
-  })
-  return [...old, ...all.filter(({ path }) => !old.some(one => one.path === path))]
-}
-
-/** `setAside` frees a name, and tells whether it held anything. */
-async function setAside(path: string, generation: number): Promise<boolean> {
-  if (!(await holdsAnything(path))) {
-    if ((await unlessAbsent(lstat(path)))?.isDirectory()) await rmdir(path)
-    else await rm(path, { force: true })
-    return false
-  }
-  if (await isThere(oldName(path, generation)))
-    throw new UserError(`${path} has got content after it was set aside`, 'move it away')
-  await rename(path, oldName(path, generation))
-  await syncDirectory(dirname(path))
-  return true
+function missing(key: string): UserError {
+  return new UserError(`${key} was unpacked, and is missing`, 'mount its disk, and run the command again')
 }
