@@ -1,6 +1,7 @@
 // The routes of a real appd that can lose data, on one cluster. daemon-long.test.ts has roll-outs and crashes.
 
-import { readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import t from 'tap'
 import { request } from '#lib/http/host/client.ts'
 import { call, open } from '../../daemons/apps/api/host/call.ts'
@@ -77,7 +78,7 @@ t.test(
     const db = two.docker.volumes.get('shop_db')
     const rows = () => readFile(`${db.Mountpoint}/rows`, 'utf8')
     await writeFile(`${db.Mountpoint}/rows`, 'three rows')
-    for (const work of ['delete', 'make'])
+    for (const work of ['delete', 'leftovers', 'make'])
       await t.rejects(
         call(two.peer, `/v1/site/shop/${work}`, { number: 1, made: [] }),
         { status: 409 },
@@ -103,7 +104,16 @@ t.test(
     const lost = await cluster.deploy(shop(), { images })
     t.strictSame([lost.phase, two.docker.volumes.size], ['failed', 0], 'a lost volume is not made again')
     two.docker.volumes.set('shop_db', db)
+    // core-01 is a former home. While its ledger is damaged, the home keeps the data too.
+    const [path, ledger] = [`${one.root}/srv/db.orlop-old-1`, `${one.root}/var/lib/apps/.ledgers/shop.json`]
+    for (const folder of [path, dirname(ledger)]) await mkdir(folder, { recursive: true })
+    await writeFile(ledger, '{')
     await undeploy('?data=delete')
+    t.strictSame([await phase(), await rows()], ['removed', 'three rows'])
+    const old = [{ path, generation: 1, isHeld: true }]
+    await writeFile(ledger, JSON.stringify({ format: 1, created: [], external: [], old }))
+    await undeploy('?data=delete')
+    t.strictSame(await readdir(`${one.root}/srv`), [])
     t.strictSame([await phase(), two.docker.volumes.size], [undefined, 0])
   },
 )

@@ -1,11 +1,13 @@
 import type { Head } from '#lib/apps/head.ts'
 import { isAppName } from '#lib/apps/names.ts'
+import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
 import { type Cluster, outline, type Plan, planOf, runningOf } from '#lib/apps/plan/plan.ts'
-import type { ImageFacts } from '#lib/apps/revision.ts'
+import { type ImageFacts, keyOf } from '#lib/apps/revision.ts'
 import { headForDeploy, touchesData } from '#lib/apps/rollout/begin.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import type { DeployBody, PlanBody } from '#lib/apps/shapes.ts'
+import { isAppPath } from '#lib/apps/translate/system.ts'
 import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { printable } from '#lib/printable.ts'
 import type { AppStore } from '../store/store.ts'
@@ -24,6 +26,8 @@ export interface Planning extends ImageSources {
   proxies(): Promise<Proxies>
   /** Names the machines that have a ledger of an app. */
   holders?(app: string): Promise<string[]>
+  /** Asks the machines which of some paths have content. */
+  contents?(paths: string[]): Promise<Contents>
   /** Names the machines that are down, and so cannot be asked for a ledger. */
   unreachable?(): Promise<string[]>
   /** Names the machines of a cluster that restart for updates without the reboot lock. */
@@ -120,7 +124,9 @@ async function planWithHolders(
   // The only machine becomes the home, and so finds the data that it has.
   const holders = cluster.view.machines.size < 2 ? [] : ((await planning.holders?.(revision.app)) ?? [])
   const unreachable = (await planning.unreachable?.()) ?? []
-  return planOf(request, { ...cluster, holders, unreachable }, images).body
+  const paths = cluster.view.machines.size < 2 ? [] : revision.data.map(keyOf).filter(isAppPath)
+  const contents = paths.length === 0 ? undefined : await planning.contents?.(paths)
+  return planOf(request, { ...cluster, holders, unreachable, contents }, images).body
 }
 
 /** `deploy` writes the revision of a plan, if the app is still as the plan found it. */

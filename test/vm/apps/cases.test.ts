@@ -143,7 +143,7 @@ async function files(t, lab) {
   t.match(await deploy(lab, 'owner'), DONE)
   const script = 'cat /etc/app.conf; ls /uploads'
   t.equal(await lab.shown('exec', 'owner', 'web', 'sh', '-c', script), '0 colour = blue\npicture\n')
-  t.match(await deploy(lab, 'system-path'), /^0 .*lives at the app's home/s)
+  t.match(await deploy(lab, 'system-path'), /^0 .*are data on the app's home/s)
   t.equal(await lab.shown('exec', 'system-path', 'web', 'cat', '/etc/timezone'), '0 Etc/UTC\n')
   await remove(lab, 'owner', 'system-path')
   t.match(await deploy(lab, 'forgotten'), /^1 .*app.conf is missing/s)

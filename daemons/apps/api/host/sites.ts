@@ -1,8 +1,9 @@
 // The work that one appd asks of another: both ends of it.
 
 import { BACKUPS_PATH } from '#lib/apps/backup/shapes.ts'
-import type { Head, Seed } from '#lib/apps/head.ts'
+import type { Head, Home, Seed } from '#lib/apps/head.ts'
 import { instanceOf, isAppName } from '#lib/apps/names.ts'
+import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { type AppState, versionOf } from '#lib/apps/rollout/view.ts'
 import { shownLines } from '#lib/apps/status/lines.ts'
@@ -81,6 +82,18 @@ export class Sites {
     }
   }
 
+  /** Asks all machines which of an app's paths have content. One of an older release cannot tell. */
+  async contents(app: string, paths: string[]): Promise<Contents> {
+    const ask = async ({ id, name }: Home) =>
+      [
+        name,
+        await call<string[]>(this.peer(id), `/v1/site/${app}/contents`, { made: paths }).catch(
+          () => undefined,
+        ),
+      ] as const
+    return new Map(await Promise.all([...(this.#fleet().view()?.machines.values() ?? [])].map(ask)))
+  }
+
   /** A machine that is away, or whose release lacks the route, keeps its copy. `fleetctl backups` lists that. */
   async #deleteLeftovers(app: string, machineId: string): Promise<void> {
     try {
@@ -154,6 +167,7 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
       await units.removeContainers(app)
       await data.deleteData(app, made)
     }),
+    work('contents', (_, { made }) => data.withContent(made)),
     work('leftovers', async app => {
       const { head } = await wanted(app, isDeleting)
       if (await data.hasData(app)) await units.removeContainers(app)

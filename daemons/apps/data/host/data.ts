@@ -18,7 +18,7 @@ import type { User } from '../owners.ts'
 import { APP_LABEL, folderOf, type Volumes } from '../volumes.ts'
 import { mountPointOf } from './disk.ts'
 import { eraseData, eraseLeftovers } from './eraser.ts'
-import { lackRefusals, requireConfiguration, requireReadPaths } from './given.ts'
+import { lackRefusals, requireConfiguration, requireReadPaths, withContent } from './given.ts'
 import { keysOf, type Ledger, Ledgers } from './ledgers.ts'
 import { type Holding, Neighbours } from './neighbours.ts'
 import { handOver } from './owners.ts'
@@ -129,6 +129,10 @@ export class AppData {
   /** Rejects if a service would start here without configuration that it reads from the machine. */
   checkPaths(service: Service): Promise<void> {
     return requireConfiguration(service, this.#options)
+  }
+
+  withContent(paths: readonly string[]): Promise<string[]> {
+    return withContent(paths, this.#options)
   }
 
   /** Records new data in the ledger, and makes its volumes. Call it in the app's turn. */

@@ -48,13 +48,19 @@ export async function requireConfiguration(service: Service, { root, machine }: 
   }
 }
 
-/** `lackRefusals` returns a line for each of the `neededPaths` that has no content on this machine. */
-export async function lackRefusals(paths: readonly string[], { root, machine }: Place): Promise<string[]> {
+/** `withContent` returns those of some paths that are neither missing nor empty on this machine. */
+export async function withContent(paths: readonly string[], { root }: Place): Promise<string[]> {
   const held = await Promise.all(paths.map(path => holdsAnything(root + path)))
+  return paths.filter((_, at) => held[at])
+}
+
+/** `lackRefusals` returns a line for each of the `neededPaths` that has no content on this machine. */
+export async function lackRefusals(paths: readonly string[], place: Place): Promise<string[]> {
+  const held = await withContent(paths, place)
   return paths
-    .filter((_, at) => !held[at])
+    .filter(path => !held.includes(path))
     .map(
       path =>
-        `${path} does not come with the data, and is missing or empty on ${machine.name}. Copy it there, or put any file into that folder to start without it`,
+        `${path} does not come with the data, and is missing or empty on ${place.machine.name}. Copy it there, or put any file into that folder to start without it`,
     )
 }

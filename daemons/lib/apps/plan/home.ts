@@ -3,7 +3,7 @@
 import { hasMetadata } from '../../fleet/architecture.ts'
 import { isWithin, matchArchive, parseManifest } from '../archive/manifest.ts'
 import type { Home } from '../head.ts'
-import { isOnlyRead, mountsOf, withAppPaths } from '../mounted.ts'
+import { withAppPaths } from '../mounted.ts'
 import { dataFolder } from '../names.ts'
 import { type Datum, keyOf, type Revision } from '../revision.ts'
 import { type AppState, type FleetView, stateOf, unitsByService } from '../rollout/view.ts'
@@ -133,14 +133,29 @@ function moveProblem(
   return `--home: ${old.name} is the home of ${name}. To move it, ${steps.join(', and ')}`
 }
 
+/** `Contents` has, by machine, those of the paths asked for that have content there; undefined if it cannot tell. */
+export type Contents = ReadonlyMap<string, readonly string[] | undefined>
+
+/** `unevenPaths` keeps fleet from choosing a home on which a path like /etc/ntfy is empty, if another machine has it. */
+export function unevenPaths({ data }: Revision, contents: Contents = new Map()): string[] {
+  const all = [...contents.keys()].sort()
+  const silent = all.filter(name => contents.get(name) === undefined)
+  return data.map(keyOf).flatMap(path => {
+    if (!isAppPath(path)) return []
+    if (silent.length > 0)
+      return `${path}: cannot tell whether it exists on ${silent.join(', ')}. Name the app's home by --home MACHINE`
+    const having = all.filter(name => contents.get(name)!.includes(path))
+    if (having.length === 0 || having.length === all.length) return []
+    return `${path}: it has content only on ${having.join(', ')}. Add --home ${having[0]} to use that, or name another machine`
+  })
+}
+
 /** These lie on one machine that only the user knows. */
-function boundData(revision: Revision): string[] {
-  const { app, data, services } = revision
+function boundData({ app, data, services }: Revision): string[] {
   const isBound = (datum: Datum): boolean => {
     if (datum.kind === 'volume') return datum.isExternal || datum.options?.device !== undefined
-    // An app can begin its own log on any machine.
-    if (isWithin(datum.path, '/var/log')) return isOnlyRead(mountsOf(revision), datum.path)
-    return !isWithin(datum.path, dataFolder(app))
+    // For a path like /etc/ntfy the machines are asked: see `unevenPaths`.
+    return !isWithin(datum.path, dataFolder(app)) && !isAppPath(datum.path)
   }
   const things = services
     .flatMap(service => (service.isAtHome ? tiesOf(service, services) : []))

@@ -19,7 +19,7 @@ import { changesBetween } from './changes.ts'
 import { missingChoices } from './choices.ts'
 import { planData, twinNotes } from './data.ts'
 import { differenceNotes } from './differences.ts'
-import { machinesNamed, planHome } from './home.ts'
+import { type Contents, machinesNamed, planHome, unevenPaths } from './home.ts'
 import { clashes, needsProxy, orderChanges, type Proxies, proxyRemarks } from './ingress.ts'
 import { planSharing } from './sharing.ts'
 import { spreadNotes, spreadServices } from './spread.ts'
@@ -35,6 +35,8 @@ export interface Cluster {
   holders?: readonly string[]
   /** The machines that could not be asked for such a ledger. */
   unreachable?: readonly string[]
+  /** Of the app's paths below /etc, if fleet is to choose its home. */
+  contents?: Contents | undefined
 }
 
 export interface Plan {
@@ -125,6 +127,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
       ...(data?.refusals ?? []),
       ...sharing.refusals,
       ...forgottenHomes(revision, cluster),
+      ...unevenPaths(revision, cluster.contents),
     ],
     seeds: request.start === 'restore' ? [] : seedsOf(request, revision, made),
   }

@@ -56,12 +56,12 @@ t.test("a copy of an app is refused if it would write the first one's data", asy
     'volumes: volume shop-db is data of the app shop on one. For data of its own, give it another name, or choose another machine by --home; to let both apps write it, add --share shop-db',
   ])
   t.strictSame(
-    [revision, body.notes],
-    [undefined, ['shop-staging is a new app. If you mean the app shop, add -p shop']],
+    [revision, body.notes.at(-1)],
+    [undefined, 'shop-staging is a new app. If you mean the app shop, add -p shop'],
   )
   t.equal(plan(cluster, 'shop-staging', FIXED, { home: 'one' }).body.refusals.length, 1)
   t.strictSame(plan(cluster, 'shop-staging', FIXED, { home: 'two' }).body.refusals, [])
-  t.match(plan(cluster, 'shop-staging', named({})).body.notes, [/is a new app, with new data/])
+  t.match(plan(cluster, 'shop-staging', named({})).body.notes.at(-1), /is a new app, with new data/)
 })
 
 t.test('the same files are found under every name', async t => {
@@ -247,9 +247,19 @@ t.test('a folder below /etc becomes data without a restart, and no new home star
   t.match(plan(cluster, 'push', path('/etc/push'), { home: 'two' }).body.refusals, [
     /add --restore FILE, or --empty/,
   ])
-  t.match(plan(cluster, 'new', path('/etc/new')).body.refusals, [/^\/etc\/new: it belongs to one machine/])
   t.match(plan(cluster, 'new', bound('/srv/new')).body.refusals, [
     /^volume new_db: it belongs to one machine/,
   ])
-  t.strictSame(plan(cluster, 'new', path('/var/log/new')).body.refusals, [])
+})
+
+t.test('fleet chooses the home only if a folder below /etc is on all machines, or on none', async t => {
+  const refusals = (one, two) => {
+    const contents = new Map(Object.entries({ one, two }))
+    return plan({ ...clusterOf(2), contents }, 'push', path('/etc/ntfy')).body.refusals
+  }
+  t.strictSame([refusals([], []), refusals(['/etc/ntfy'], ['/etc/ntfy'])], [[], []])
+  t.strictSame(refusals([], ['/etc/ntfy']), [
+    '/etc/ntfy: it has content only on two. Add --home two to use that, or name another machine',
+  ])
+  t.match(refusals([], undefined), [/cannot tell whether it exists on two/])
 })
