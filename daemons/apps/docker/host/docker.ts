@@ -68,7 +68,7 @@ export class Docker {
 
   /** Gives it its own grace period. One that has ended or gone is not an error. */
   async stopContainer(id: string): Promise<void> {
-    await unless(404, unless(304, this.#ask('POST', `/containers/${encodeURIComponent(id)}/stop`)))
+    await unless(404, unless(304, this.#await('POST', `/containers/${encodeURIComponent(id)}/stop`)))
   }
 
   /** Kills it if it runs. Its volumes stay; with `anonymous`, only those that have a name. */
@@ -157,7 +157,7 @@ export class Docker {
 
   /** Rejects while a container has the volume, even one that has ended. */
   async removeVolume(name: string): Promise<void> {
-    await unless(404, this.#ask('DELETE', `/volumes/${encodeURIComponent(name)}`))
+    await unless(404, this.#await('DELETE', `/volumes/${encodeURIComponent(name)}`))
   }
 
   async inspectImage(reference: string): Promise<ImageDetails | undefined> {
@@ -215,12 +215,23 @@ export class Docker {
     }
   }
 
-  async #ask<T>(method: string, path: string, json?: object, mask = (text: string) => text): Promise<T> {
+  /** A stop takes as long as its grace period, and a deletion as long as its files need, so these have no deadline. */
+  #await(method: string, path: string): Promise<void> {
+    return this.#ask(method, path, undefined, undefined, {})
+  }
+
+  async #ask<T>(
+    method: string,
+    path: string,
+    json?: object,
+    mask = (text: string) => text,
+    limit: { timeoutMs?: number } = { timeoutMs: ANSWER_MS_MAX },
+  ): Promise<T> {
     const { status, body } = await request({
       method,
       url: API + path,
       socketPath: this.#socketPath,
-      timeoutMs: ANSWER_MS_MAX,
+      ...limit,
       ...(json && { headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(json) }),
     }).catch(error => Promise.reject(unanswered(error)))
     const text = body.toString()

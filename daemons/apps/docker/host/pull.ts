@@ -1,16 +1,23 @@
 // One pull, with the cluster's login or with root's.
 
 import { spawn } from 'node:child_process'
+import { readdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { reasonOf } from '#lib/apps/images/image.ts'
 import type { LoginBody } from '#lib/apps/shapes.ts'
 import { errorCode } from '#lib/errors.ts'
+import type { Clock } from '#lib/time/clock.ts'
+import { systemClock } from '#lib/time/host/clock.ts'
+import { Standstill } from '#lib/time/standstill.ts'
 import { digestIn, ImageUnavailable, pullFailure } from '../image.ts'
 import { withoutPassword } from '../login.ts'
 import type { Docker } from './docker.ts'
 
-/** Without a terminal `docker pull` is silent during a layer, so only the whole pull has a bound. */
-const PULL_MINUTES_MAX = 60
+/** A pull is ended after this long without progress. The time is long, since unpacking a layer may show none. */
+const STILL_MINUTES_MAX = 60
+/** Without a terminal `docker pull` is silent during a layer. Its file in this folder grows meanwhile. */
+const DOWNLOADS = '/var/lib/docker/tmp'
 const ERROR_LENGTH_MAX = 4096
 
 export interface PullOptions {
@@ -21,6 +28,9 @@ export interface PullOptions {
   progress(line: string): void
   /** Aborts when appd stops. */
   signal: AbortSignal
+  /** These two are for tests. */
+  clock?: Clock
+  downloads?: string
 }
 
 /** `Way` gives each line of a pull to `onLine`, and returns Docker's words if the pull fails. */
@@ -47,13 +57,14 @@ export async function pullImage(reference: string, options: PullOptions): Promis
 async function follow(
   reference: string,
   way: Way,
-  { progress, signal }: PullOptions,
+  { progress, signal, clock = systemClock, downloads = DOWNLOADS }: PullOptions,
   username?: string,
 ): Promise<string> {
-  const late = AbortSignal.timeout(PULL_MINUTES_MAX * 60_000)
-  const ended = AbortSignal.any([signal, late])
+  using standstill = new Standstill(clock, STILL_MINUTES_MAX * 60_000, () => bytesIn(downloads))
+  const ended = AbortSignal.any([signal, standstill.signal])
   let digest: string | undefined
   const onLine = (line: string): void => {
+    standstill.noteProgress()
     digest = digestIn(line) ?? digest
     if (/: (Pulling from .*|Pull complete)$/.test(line))
       progress(`${reference.split('@')[0]}: ${reasonOf(line)}`)
@@ -63,8 +74,20 @@ async function follow(
   if (words === undefined && digest !== undefined) return digest
   if (words === undefined) throw failure('the registry gave no digest')
   if (signal.aborted) throw failure('appd stops')
-  if (late.aborted) throw failure(`it took more than ${PULL_MINUTES_MAX} minutes`)
+  if (standstill.signal.aborted) throw failure(`it has made no progress for ${STILL_MINUTES_MAX} minutes`)
   throw failure(reasonOf(words) || 'docker exited without a reason')
+}
+
+/** A file may go at any moment, and the folder is elsewhere if Docker has another `data-root`. Both count as empty. */
+async function bytesIn(folder: string): Promise<number> {
+  const names = await readdir(folder).catch(() => [])
+  const sizes = names.map(name =>
+    stat(join(folder, name)).then(
+      ({ size }) => size,
+      () => 0,
+    ),
+  )
+  return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
 }
 
 function byApi(docker: Docker, reference: string, login: LoginBody): Way {
