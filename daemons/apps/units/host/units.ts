@@ -37,7 +37,7 @@ export interface UnitsOptions {
   images: Pick<Images, 'fetch'>
   mesh: Pick<Mesh, 'set'>
   store: Pick<AppStore, 'read' | 'apps' | 'unreadable'>
-  data: Pick<AppData, 'checkData'> & Partial<Pick<AppData, 'admit'>>
+  data: Pick<AppData, 'checkData'> & Partial<Pick<AppData, 'admit' | 'checkPaths'>>
   monitor?: Pick<Monitor, 'follow' | 'setClosed'>
   users?: Users
   clock?: Clock
@@ -107,6 +107,7 @@ export class Units {
     const copy = await this.#copyOf(instance)
     const { service } = copy
     await data.checkData(app, copy, service.data)
+    await data.checkPaths?.(service)
     await images.fetch(service.image.reference, progress, signal)
     signal.throwIfAborted()
     return copy
