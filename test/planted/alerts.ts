@@ -46,7 +46,7 @@ export const ALERT_MISTAKES: readonly Mistake[] = [
     'changes = [...changes, change]',
   ),
   inDecision('alertMuteIgnored', '/muted/', ' && !isMuted', ''),
-  inTroubles('alertQuotesContainer', 'apps.ts', 'on [^:]*/', 'on .*/'),
+  inTroubles('alertQuotesContainer', 'apps.ts', 'causeOf(app, service).text', 'service.why'),
   inTroubles('alertForEachService', 'apps.ts', "return { kind: 'effect' }", 'return {}'),
   inTroubles('alertLockExplainsAll', 'troubles.ts', 'places.includes(undefined)', 'true'),
   {

@@ -1,4 +1,4 @@
-import type { Head } from '#lib/apps/head.ts'
+import type { Head, WorkNote } from '#lib/apps/head.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import { APPS_TEXT, hasAppsUnit } from '#lib/apps/rollout/fixtures.ts'
 import { next } from '#lib/apps/rollout/next.ts'
@@ -6,6 +6,7 @@ import type { Fetch } from '#lib/apps/rollout/relocate.ts'
 import type { Decision, Task } from '#lib/apps/rollout/steps.ts'
 import { Timers } from '#lib/apps/rollout/timers.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
+import { workKey } from '#lib/apps/rollout/work.ts'
 import { describeFailure } from '#lib/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import { printable } from '#lib/printable.ts'
@@ -23,6 +24,9 @@ const RETRY_MS = 3_000
 const WORKED_MS = 3 * 60_000
 const LAST_LINES = 20
 const LINE_LENGTH_MAX = 500
+/** The notes on slow work appear within one line of a listing. */
+const NOTES_MAX = 5
+const NOTE_LENGTH_MAX = 120
 
 export interface LeaderOptions {
   store: AppStore
@@ -134,6 +138,7 @@ export class Leader {
         for (const fetch of decision.fetches ?? []) void this.#getImage(app, fetch, timers)
         if (decision.head !== undefined || decision.steps.length > 0 || decision.restarts !== undefined)
           this.#begin(app.name, signal, () => this.#carryOut(app, decision, timers))
+        else this.#noteWork(app, timers, signal)
       } catch (error) {
         this.#begin(app.name, signal, () => Promise.reject(error))
       }
@@ -186,6 +191,29 @@ export class Leader {
       timers.vigil?.note(restart)
       log(`${app.name}: restarting ${restart.unit}, which stays unhealthy`)
     }
+  }
+
+  /** Writes to the head, each minute, how long slow work has run. Any machine can then tell, and alert. */
+  #noteWork(app: AppState, timers: Timers, signal: AbortSignal): void {
+    const { store, fleet } = this.#options
+    const slow = timers
+      .work()
+      .filter(({ minutes }) => minutes > 0)
+      .sort((a, b) => b.ms - a.ms)
+    const notes = slow.slice(0, NOTES_MAX).map(({ ms: _, ...note }): WorkNote => note)
+    const textOf = (all: readonly WorkNote[]): string =>
+      all.map(one => `${workKey(one)} ${one.minutes}`).join()
+    const { work, ...head } = app.head
+    if (notes.length === 0 ? work === undefined : textOf(notes) === textOf(Timers.notesOf(app))) return
+    const withLine = async (note: WorkNote): Promise<WorkNote> => {
+      if (note.unit === undefined) return note
+      const [line] = await fleet.lastLines(note.unit, note.machineId!, 1).catch(() => [])
+      return line === undefined ? note : { ...note, line: printable(line.slice(0, NOTE_LENGTH_MAX)) }
+    }
+    this.#begin(app.name, signal, async () => {
+      const noted = { during: timers.key, notes: await Promise.all(notes.map(withLine)) }
+      await store.write(app.name, app, notes.length === 0 ? head : { ...head, work: noted })
+    })
   }
 
   async #withLines(head: Head, blamed: Decision['blamed']): Promise<Head> {

@@ -2,6 +2,7 @@
 
 import { type Absence, encodeAbsence, runningAtHome, stillAway } from '#lib/apps/drain/holds.ts'
 import { DrainWatch } from '#lib/apps/drain/plan.ts'
+import { workNeeding } from '#lib/apps/drain/work.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { storeSentence } from '#lib/etcd/errors.ts'
 import { isRestarting, RESTARTING_KEY } from '#lib/fleet/drain.ts'
@@ -43,6 +44,14 @@ export class PlannedRestart {
 
   constructor(options: RestartOptions) {
     this.#options = options
+  }
+
+  /** Names the work that a restart would cut off. It changes nothing. @throws StoreAway */
+  work(): string[] {
+    const { machineId, store, fleet } = this.#options
+    const [apps, view] = [store.apps(), fleet.view()]
+    if (apps === undefined || view === undefined) throw new StoreAway('etcd does not answer')
+    return workNeeding(machineId, apps.values(), view)
   }
 
   /** Drains the machine, and names what has yet to move. The caller asks again. @throws StoreAway, UserError */

@@ -55,6 +55,9 @@ export function decodeHead(text: string): { head: Head; kept: string[] } {
     kept.every(id => ID.test(id)) &&
     [head.home, head.newHome].every(home => home === undefined || /^\w+$/.test(home?.id))
   if (!isValid) throw damaged('head')
+  // The notes only inform, so damaged ones must not make an app unreadable.
+  const { notes } = head.work ?? {}
+  if (!Array.isArray(notes) || !notes.every(note => Number.isSafeInteger(note?.minutes))) delete head.work
   return { head, kept }
 }
 

@@ -50,6 +50,21 @@ export interface Head {
   needsPoint?: boolean
   /** The name of that point, until the next roll-out begins. */
   point?: string
+  /** The leader's notes on slow work. They hold only while `during` is the `Timers.keyOf` of this head. */
+  work?: { during: string; notes: WorkNote[] }
+}
+
+/** `Work` is a job that runs, a container that is being created or stops, or the leader's `Task`, which has no unit. */
+export interface Work {
+  kind: 'job' | 'create' | 'stop' | 'task'
+  unit?: string
+  machineId?: string
+}
+
+export interface WorkNote extends Work {
+  minutes: number
+  /** The unit's last line. */
+  line?: string
 }
 
 /** `Transfer` is a restore or a move: docs/protocols/apps-backup.md, "Restore and move". */
@@ -92,6 +107,8 @@ export interface RolloutFailure {
   machine: string
   /** Such as `it ended 3 times`. */
   reason: string
+  /** The reason without the output of a health check, if it has that. Alerts take this one. */
+  summary?: string
   /** The unit's last lines. */
   lines: string[]
   /** A job or a service with data had started, and data does not go back. */

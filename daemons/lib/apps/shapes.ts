@@ -1,6 +1,6 @@
 import type { Arch } from '../architecture.ts'
 import type { BackupsBody } from './backup/shapes.ts'
-import type { Home, Phase, RolloutFailure, Seed } from './head.ts'
+import type { Home, Phase, RolloutFailure, Seed, WorkNote } from './head.ts'
 import type { ChoiceChanges, Project } from './project.ts'
 import type { ContainerReport } from './reports.ts'
 import type { Deployed, ImageFacts, Port, Route } from './revision.ts'
@@ -215,6 +215,8 @@ export interface AppBody {
   generation?: number
   /** The thing that the present phase waits for; `''` for nothing. */
   waiting: string
+  /** The work of the present phase that has run for a minute or more. */
+  work?: WorkBody[]
   home?: Home & { isUp: boolean }
   failure?: RolloutFailure
   services: ServiceBody[]
@@ -222,6 +224,16 @@ export interface AppBody {
   routes: Route[]
   /** Absent if the app has no port and no route. */
   ingress?: IngressBody
+}
+
+export interface WorkBody extends Pick<WorkNote, 'kind' | 'minutes' | 'line'> {
+  /** The name of its service, or such as `the restore`. */
+  subject: string
+  /** Both are absent for a task, such as a step of a restore. */
+  service?: string
+  machine?: string
+  /** The command that ends the work, if one does. */
+  command?: string
 }
 
 export interface IngressBody {
@@ -257,6 +269,11 @@ export interface ServiceBody {
   dependsOn?: string[]
   /** Why it has fewer; `''` if it has all. */
   why: string
+  /**
+   * With a `why`: its code, and its `text` without the container's words. `home`: the home is unreachable. `unplaced`:
+   * fleet finds no machine. `check`: a health check fails, or a port is closed. Older releases leave it out.
+   */
+  cause?: { kind: 'home' | 'unplaced' | 'check' | 'other'; text: string }
   instances: InstanceBody[]
 }
 

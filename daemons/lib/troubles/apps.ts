@@ -2,9 +2,15 @@
 
 import type { Phase } from '../apps/head.ts'
 import { exitText } from '../apps/reports.ts'
+import { summaryOf } from '../apps/rollout/failure.ts'
 import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
+import { causeOf } from '../apps/status/cause.ts'
+import { workText } from '../apps/status/work.ts'
 import type { AlertHints, Dot, Level, Trouble } from './shapes.ts'
 import { byLevel, clockText } from './words.ts'
+
+/** Work that has run for this long is not ended, but a person should know of it. */
+const SLOW_MINUTES = 10
 
 const STATES: Record<InstanceBody['state'], [Level, string]> = {
   waiting: ['moving', 'waiting'],
@@ -49,9 +55,17 @@ export function appTroubles(app: AppBody, now: number, backupAt?: number): Troub
     if (backupAt === undefined || !waitsForHome(app, service)) return [trouble]
     const backup = `Its last backup is of ${clockText(backupAt, now)}`
     const command = `fleetctl restore ${app.name}`
-    return [{ ...trouble, why: `${why}. ${backup} UTC`, command, alert: { ...alert, why: backup } }]
+    return [
+      {
+        ...trouble,
+        why: `${why}. ${backup} UTC`,
+        command,
+        losesData: true,
+        alert: { ...alert, why: backup },
+      },
+    ]
   })
-  return [...failureOf(app), ...short, ...ingressTroubles(app, now)]
+  return [...failureOf(app), ...short, ...slowTroubles(app), ...ingressTroubles(app, now)]
 }
 
 /** `serviceState` judges a service and each of its instances. */
@@ -84,19 +98,38 @@ export function serviceState(app: AppBody, service: ServiceBody): { level: Level
   return { level, dots }
 }
 
-function waitsForHome({ home }: AppBody, { why }: ServiceBody): boolean {
-  return home?.isUp === false && why.startsWith(`waits for ${home.name},`)
+function slowTroubles(app: AppBody): Trouble[] {
+  const { name, work = [] } = app
+  return work
+    .filter(({ minutes }) => minutes >= SLOW_MINUTES)
+    .map(one => {
+      const { kind, subject, line, command } = one
+      const why =
+        command === undefined ? 'It goes on until it is done' : 'It goes on until it is done, or you end it'
+      return {
+        key: `slow ${name} ${kind} ${subject}`,
+        level: 'warn',
+        what: `${name}: ${subject} has been ${workText(one)}`,
+        why,
+        ...(line !== undefined && { lines: [line] }),
+        command: command ?? `fleetctl apps ${name}`,
+        alert: { kind: 'urgent' },
+      }
+    })
+}
+
+function waitsForHome(app: AppBody, service: ServiceBody): boolean {
+  return causeOf(app, service).kind === 'home'
 }
 
 function hintsOf(app: AppBody, service: ServiceBody): AlertHints {
-  const { ready, wanted, why, instances } = service
+  const { ready, wanted, instances } = service
   if (ready + instances.filter(({ state }) => state === 'stopped').length >= wanted)
     return { kind: 'intended' }
   if (waitsForHome(app, service)) return {}
   // The rest of an app often fails without its data.
   if (app.services.some(other => waitsForHome(app, other))) return { kind: 'effect' }
-  // Without a machine the reason is fleet's. On a machine, the container's own words follow the colon.
-  const [own = ''] = /^(unhealthy|failed|restarts|starts) on [^:]*/.exec(why) ?? [why]
+  const own = causeOf(app, service).text
   const exit = instances.find(({ state, lastExit }) => state !== 'passed' && lastExit)?.lastExit
   return { why: exit === undefined ? own : `${own}; it ${exitText(exit)}` }
 }
@@ -106,7 +139,7 @@ function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
   const { revision, service, machine, reason, lines, mayHaveChangedData } = failure
   const end = phase === 'running' ? `, rolled back to revision ${good}` : ''
   const blamed = [service, machine && `on ${machine}`].filter(Boolean).join(' ')
-  const why = `${blamed && `${blamed}: `}${reason}`
+  const where = blamed && `${blamed}: `
   const data = mayHaveChangedData
     ? '. A job or a service with data had started, and data is not rolled back'
     : ''
@@ -115,10 +148,10 @@ function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
       key: `rollout ${name} ${revision}`,
       level: phase === 'failed' ? 'bad' : 'warn',
       what: `${name}: ${revision === 0 ? 'its roll-out' : `revision ${revision}`} failed${end}`,
-      why: why + data,
+      why: where + reason + data,
       lines,
       command: `fleetctl apps ${name}`,
-      alert: { kind: 'urgent', why: why.replace(/: its check says: .*/s, '') + data, source: `app ${name}` },
+      alert: { kind: 'urgent', why: where + summaryOf(failure) + data, source: `app ${name}` },
     },
   ]
 }

@@ -13,6 +13,8 @@ export interface Trouble {
   lines?: string[]
   /** A command that says more, or mends it. */
   command?: string
+  /** The command loses data, as a restore does. It is not advised while a planned restart explains the trouble. */
+  losesData?: boolean
   /** The instance whose journal says more. */
   dot?: Dot
   alert?: AlertHints

@@ -73,7 +73,7 @@ function explained(seen: Seen, troubles: Trouble[], places: readonly (string | u
   // The page must not advise a restore, which loses data, while the home only restarts.
   return troubles.map(({ command, ...trouble }) => {
     const [alert, advice] = [{ ...trouble.alert, restartOf }, command === undefined ? {} : { command }]
-    return command?.startsWith('fleetctl restore ')
+    return trouble.losesData
       ? { ...trouble, alert: { ...alert, ...advice } }
       : { ...trouble, ...advice, alert }
   })

@@ -38,3 +38,17 @@ t.test('a drain has its bounds', async t => {
     '2 min: restarting without a drain: appd is unreachable',
   )
 })
+
+t.test('but outlasts a job, and then has its whole time for the rest of the roll-out', async t => {
+  for (const [waiting, minutes] of [
+    ['', 600],
+    ['the roll-out of shop', 614],
+  ]) {
+    let nowMs = 0
+    const work = async () => (nowMs < 600 * MINUTE_MS ? ['the job shop.migrate'] : [])
+    const wait = new Drain({ drain: async () => waiting, work }, () => nowMs)
+    t.equal((await wait.look()).line, 'draining: waiting for the job shop.migrate, however long that takes')
+    while (!(await wait.look()).isOver) nowMs += MINUTE_MS
+    t.equal(nowMs / MINUTE_MS, minutes)
+  }
+})

@@ -8,6 +8,8 @@ import { fieldsOf } from './failure.ts'
 const DRAIN_MS_MAX = 15 * 60_000
 /** Nor for an appd that gives no answer, or has no etcd. */
 const SILENCE_MS_MAX = 2 * 60_000
+/** Work that appd has named may go on while appd or etcd is away, so it is still waited for this long. */
+const UNSEEN_WORK_MS_MAX = 60 * 60_000
 export const DRAIN_LOOK_MS = 3_000
 
 /** `Apps` is this machine's appd. Each call may throw a `UserError`. */
@@ -16,6 +18,8 @@ export interface Apps {
   areDeployed(): Promise<boolean>
   /** Returns undefined on a machine that has no appd. */
   serving(): Promise<ServingBody | undefined>
+  /** Names the jobs, restores and moves that a restart would cut off. */
+  work?(): Promise<string[]>
   /** Drains the machine, and returns what has yet to move; `''` for nothing. It must be asked again, or the drain ends. */
   drain(): Promise<string>
   /** Stops the proxy, and returns when its requests are finished. */
@@ -79,20 +83,52 @@ export interface DrainLook {
   line: string
 }
 
-/** `Drain` bounds the wait for one drain. */
+/** `WorkWatch` follows the work that a restart would cut off. No deadline ends the wait for it. */
+export class WorkWatch {
+  readonly #apps: Apps
+  readonly #now: () => number
+  #last: { work: string[]; at: number } | undefined
+
+  constructor(apps: Apps, now: () => number) {
+    this.#apps = apps
+    this.#now = now
+  }
+
+  /** An appd that has never answered holds up no restart, which may be what mends it. */
+  async look(): Promise<string[]> {
+    await attempt(async () => {
+      this.#last = { work: (await this.#apps.work?.()) ?? [], at: this.#now() }
+    })
+    const last = this.#last
+    return last !== undefined && this.#now() - last.at < UNSEEN_WORK_MS_MAX ? last.work : []
+  }
+}
+
+/** `Drain` bounds the wait for one drain, but outlasts a job, a restore or a move. */
 export class Drain {
   readonly #apps: Apps
   readonly #now: () => number
-  readonly #beganAt: number
+  readonly #work: WorkWatch
+  #beganAt: number
   #answeredAt: number
 
   constructor(apps: Apps, now: () => number) {
     this.#apps = apps
     this.#now = now
+    this.#work = new WorkWatch(apps, now)
     this.#beganAt = this.#answeredAt = now()
   }
 
   async look(): Promise<DrainLook> {
+    const look = await this.#lookAtInstances()
+    const work = await this.#work.look()
+    if (work.length === 0) return look
+    // The roll-out goes on after its job, and gets the whole time for that.
+    this.#beganAt = this.#now()
+    return { isOver: false, line: `draining: waiting for ${work.join(', ')}, however long that takes` }
+  }
+
+  async #lookAtInstances(): Promise<DrainLook> {
     try {
       const waiting = await this.#apps.drain()
       this.#answeredAt = this.#now()

@@ -1,6 +1,6 @@
 import { describeFailure } from '#lib/errors.ts'
 import { storeSentence } from '#lib/etcd/errors.ts'
-import { attempt, DRAIN_LOOK_MS, Drain, isEmpty, notServing, readServed } from './apps.ts'
+import { attempt, DRAIN_LOOK_MS, Drain, isEmpty, notServing, readServed, WorkWatch } from './apps.ts'
 import {
   backoff,
   decide,
@@ -38,6 +38,7 @@ export class Daemon {
   readonly #world: World
   readonly #settings: DaemonSettings
   readonly #decide: typeof decide
+  readonly #work: WorkWatch | undefined
   #lock: LockLook | undefined
   /** The `Holding` record as last read. */
   #seen: Holding | undefined
@@ -66,6 +67,7 @@ export class Daemon {
     this.#world = world
     this.#settings = settings
     this.#decide = decision
+    this.#work = world.apps && new WorkWatch(world.apps, () => world.now())
   }
 
   /** Runs until there is nothing to wait for, or it is stopped. */
@@ -118,6 +120,10 @@ export class Daemon {
     const { strategy, store, window } = this.#settings
     const [boot, need, holding] = [await machine.boot(), await machine.need(), await machine.holding()]
     this.#seen = holding
+    const hasApps = need !== undefined && (await this.#world.apps?.areDeployed()) === true
+    const work = hasApps ? await this.#work!.look() : []
+    // The work may take hours. After it the window counts again, and so does the users' time.
+    if (work.length > 0) this.#warnedAtMs = undefined
     const date = this.#world.date()
     const isFromBefore = holding !== undefined && holding.boot !== boot
     return {
@@ -136,7 +142,8 @@ export class Daemon {
       health: isFromBefore ? await this.#health(holding) : undefined,
       isNoted: this.#isNoted,
       isUnconfirmed: this.#world.confirm !== undefined && !this.#isConfirmed,
-      isUndrained: need !== undefined && !this.#isDrained && (await this.#world.apps?.areDeployed()) === true,
+      isUndrained: hasApps && !this.#isDrained,
+      work,
     }
   }
 
@@ -329,6 +336,8 @@ export class Daemon {
       this.#say('stopping the proxy')
       const failure = await attempt(() => apps!.leave())
       if (failure !== undefined) this.#say(`${failure}; the restart does not wait for it`)
+      // A job may have begun while the proxy finished its requests. The next decision calls the restart off.
+      if ((await this.#work!.look()).length > 0) return
       // A daemon that was stopped meanwhile has been told not to restart the machine.
       if (this.#stopping.signal.aborted) return
     }

@@ -14,6 +14,7 @@ import type { WindowLook } from './window.ts'
  * 4. The update agent checks once more just before the restart, since the update may have been revoked or halted.
  * 5. The machine is drained before that check, and the lock is kept until what served before serves again. Both waits
  *    have a bound, so that a broken app holds up no update.
+ * 6. No restart cuts off a job, a restore or a move. That wait has no bound, so by rule 2 it holds no lock.
  *
  * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
@@ -71,6 +72,8 @@ export interface Facts {
   isUnconfirmed?: boolean
   /** The machine has apps, and their drain is not over. */
   isUndrained?: boolean
+  /** The jobs, restores and moves that a restart would cut off. */
+  work?: readonly string[]
 }
 
 /** `Wait` pauses until the time has passed or the pending update changes. */
@@ -101,7 +104,7 @@ const RETRY_MS = 5_000
 export const RETRY_MS_MAX = 5 * 60_000
 /** The longest pause between health checks. It is short, because other machines wait for this one. */
 const HEALTH_MS_MAX = 30_000
-/** The longest pause while another machine has the lock. It delays each turn of an update. */
+/** The longest pause while another machine has the lock, or an app has work. It delays each turn of an update. */
 const TURN_MS_MAX = 60_000
 /** After this uptime the lock is released, although a service has not come back. */
 const SERVING_MS_MAX = 20 * 60_000
@@ -137,6 +140,7 @@ export function decide(facts: Facts): Step {
     return rest(closed, `the reboot window opens at ${new Date(facts.wallMs + closed).toString()}`)
   const refusedMs = (facts.refusedUntilMs ?? 0) - facts.nowMs
   if (refusedMs > 0) return rest(refusedMs, 'the restart was refused')
+  if (facts.work?.length) return rest(TURN_MS_MAX, `the restart waits for ${facts.work.join(', ')}`)
   if (strategy === 'reboot') return withPeople(facts, need)
   if (lock === undefined) return { do: 'look', need }
   if (lock.failure !== undefined) {

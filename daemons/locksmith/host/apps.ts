@@ -1,4 +1,4 @@
-import type { RestartBody, ServingBody } from '#lib/apps/drain/shapes.ts'
+import type { RestartBody, RestartWorkBody, ServingBody } from '#lib/apps/drain/shapes.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import { APPD_SOCKET } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
@@ -28,6 +28,10 @@ export class LocalApps implements Apps {
 
   async serving(): Promise<ServingBody | undefined> {
     return (await isThere(this.#root + APPD_SOCKET)) ? await this.#ask('GET', '/v1/serving') : undefined
+  }
+
+  async work(): Promise<string[]> {
+    return (await this.#ask<RestartWorkBody>('GET', '/v1/restart/work')).work
   }
 
   async drain(): Promise<string> {

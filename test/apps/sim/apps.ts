@@ -31,6 +31,8 @@ const KINDS: readonly Part['kind'][] = [
 /** `hangs` is rare, because it costs ten minutes of the world. */
 const FLAWS: readonly Flaw[] = ['crashes', 'crashes', 'crashes', 'fails', 'fails', 'late', 'late', 'hangs']
 const BROKEN_PART = 0.25
+/** The jobs of every this many versions run for longer than any deadline. */
+const SLOW_EVERY = 5
 const COUNT_MAX = 3
 const DONE = 'service_completed_successfully'
 
@@ -96,8 +98,8 @@ function tidy(parts: readonly Part[]): Part[] {
 }
 
 /** The image's name carries its flaw into revisions and units, where machines and checkers read it. */
-function imageOf({ name, version, flaw }: Part): string {
-  return `${name}:${version}-${flaw}`
+function imageOf({ name, kind, version, flaw }: Part): string {
+  return `${name}:${version}-${flaw}${kind === 'job' && version % SLOW_EVERY === 0 ? '-slow' : ''}`
 }
 
 function serviceOf(part: Part, parts: readonly Part[]): object {
@@ -121,6 +123,11 @@ function serviceOf(part: Part, parts: readonly Part[]): object {
 /** `flawIn` reads the flaw from an image's name, or from a unit's text. */
 export function flawIn(text: string): Flaw {
   return (/\b[a-e]:\d+-([a-z]+)/.exec(text)?.[1] as Flaw | undefined) ?? 'sound'
+}
+
+/** `isSlow` reads from an image's name, or from a unit's text, whether a job takes long. */
+export function isSlow(text: string): boolean {
+  return /\b[a-e]:\d+-[a-z]+-slow/.test(text)
 }
 
 /** `flawOf` returns the flaw of a service. */

@@ -128,6 +128,12 @@ export class Judge {
     const isDisturbed = drainsChangedAt >= beganAt || !this.#isWell(beganAt)
     if (isDisturbed || others.every(({ machine }) => drained.has(machine.id))) return
     if (this.head === undefined || ['failed', 'removing', 'removed'].includes(this.head.phase)) return
+    for (const unit of host.machine.systemd.alive) {
+      const service = this.#serviceOf(unit)
+      const isAtWork = host.machine.systemd.units.get(unit)?.active === 'activating'
+      if (service?.kind === 'job' && isAtWork && this.#startedAt.get(unit)! < this.#world.now - AFTERMATH_MS)
+        this.find('job-cut', `${host.machine.id} restarts while ${unit} runs`)
+    }
     const elsewhere = others
       .flatMap(({ machine }) => machine.systemd.running)
       .map(unit => instanceOf(unit)?.service)

@@ -133,6 +133,7 @@ function appsOf(host: Host): Apps {
   return {
     areDeployed: async () => true,
     serving: async () => undefined,
+    work: () => ask(restart => restart.work()),
     drain: () => ask(async restart => (await restart.drain()).join(', ')),
     leave: () => ask(restart => restart.leave()),
     stay: () => ask(restart => restart.stay()),

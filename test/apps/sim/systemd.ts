@@ -2,7 +2,7 @@ import { instanceOf } from '#lib/apps/names.ts'
 import type { Clock } from '../../../daemons/fleet/clock.ts'
 import { FakeSystemd } from '../../fleet/lib/systemd.ts'
 import type { Random } from '../../sim/world/random.ts'
-import { flawIn } from './apps.ts'
+import { flawIn, isSlow } from './apps.ts'
 
 /** `Witness` hears what the containers of one machine do. */
 export interface Witness {
@@ -14,6 +14,8 @@ export interface Witness {
 }
 
 const START_MS_MAX = 4_000
+/** This outlasts the deadlines of a roll-out and of a drain. */
+const SLOW_JOB_MS = 16 * 60_000
 const STOP_MS_MAX = 6_000
 const RESTART_MS = 3_000
 const LATE_MS = 3_000
@@ -66,8 +68,8 @@ export class AppSystemd extends FakeSystemd {
     const text = this.files.get(name) ?? ''
     const flaw = flawIn(text)
     this.#witness.starts(name)
-    this.end(name, 'activating', 'start-post')
-    this.#after(name, this.#random.between(300, START_MS_MAX), () => {
+    this.end(name, 'activating', text.includes('Type=oneshot') ? 'start' : 'start-post')
+    this.#after(name, this.#random.between(300, START_MS_MAX) + (isSlow(text) ? SLOW_JOB_MS : 0), () => {
       if (flaw === 'hangs') return
       if (flaw === 'sound' || flaw === 'late') {
         this.end(name, 'active', text.includes('Type=oneshot') ? 'exited' : 'running')

@@ -16,6 +16,9 @@ const REPORTS = {
   restarting: ['activating', 'auto-restart'],
   failed: ['failed', 'failed'],
   ended: ['active', 'exited'],
+  creating: ['activating', 'start-pre'],
+  working: ['activating', 'start'],
+  stopping: ['deactivating', 'stop'],
 }
 
 /** `revision` returns one of `shop`, with only the fields that a roll-out reads. */
@@ -25,6 +28,7 @@ export function revision(number: number, services: Record<string, object>): Revi
     ...{
       monitorMs: 10_000,
       startPeriodMs: 0,
+      image: { name },
       unit: '[Service]\nExecStart=/bin/true\n',
       data: [],
       volumes: [],
@@ -55,6 +59,8 @@ export class Scene {
   now = 0
   /** The state in which a unit is reported after its launch. */
   fate = (_name: string): keyof typeof REPORTS => 'passed'
+  /** Whether a destroyed unit is still reported, until the test deletes its state. */
+  stopsSlowly = (_name: string): boolean => false
   /** The machine that a unit gets at its launch. */
   place = (_name: string): string => 'm'
   /** How a machine answers when it is asked for an image. */
@@ -95,7 +101,7 @@ export class Scene {
   }
 
   /** Decides until nothing is left to do within `ms`. */
-  settle(ms = 20_000): string {
+  settle(ms = 20_000, tickMs = 1_000): string {
     const log: string[] = []
     for (const end = this.now + ms; this.app !== undefined && this.now <= end; ) {
       if (this.#timers?.key !== Timers.keyOf(this.app)) this.#timers = new Timers(this.app, this.now)
@@ -104,7 +110,7 @@ export class Scene {
       if (task !== undefined) this.#timers.task = this.result
       if (head !== undefined && head?.phase !== this.app.head.phase) log.push(head?.phase ?? 'gone')
       if (head !== undefined) this.app = head === null ? undefined : { ...this.app, head }
-      for (const step of steps) log.push(this.#step(step))
+      for (const step of steps) log.push(this.step(step))
       for (const restart of restarts) {
         this.#timers.vigil?.note(restart)
         this.setHealth(restart.unit, undefined)
@@ -114,15 +120,19 @@ export class Scene {
         this.#timers.moves.note(fetch, this.fetched)
         log.push(`?${fetch.service} ${fetch.machineId}`)
       }
-      if (head === undefined && steps.length === 0) this.now += 1_000
+      if (head === undefined && steps.length === 0) this.now += tickMs
     }
     return log.join(' ').replaceAll(/shop\.|\.service/g, '')
   }
 
-  #step(step: Step): string {
+  /** Does a step as fleet would, and returns its word for the log. */
+  step(step: Step): string {
     const name = step.unit
     if (step.kind === 'destroy') {
-      for (const map of [this.view.units, this.view.states, this.#containers]) map.delete(name)
+      if (this.stopsSlowly(name)) {
+        this.report(name, 'stopping')
+        this.view.units.delete(name)
+      } else for (const map of [this.view.units, this.view.states, this.#containers]) map.delete(name)
       return `-${name}`
     }
     this.view.units.set(name, {

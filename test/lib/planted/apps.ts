@@ -58,6 +58,18 @@ export const APPS_BUGS: readonly AppsBug[] = [
     ]),
   },
   {
+    name: 'jobHasDeadline',
+    checkers: ['sound-failed'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/timers.ts`, ['this.#unitWork.length > 0 || ', '']),
+  },
+  {
+    name: 'restartCutsJob',
+    checkers: ['job-cut'],
+    seed: 1,
+    edits: edits('daemons/locksmith/core/apps.ts', ['if (work.length === 0) return look', 'return look']),
+  },
+  {
     name: 'straysKept',
     checkers: ['one-revision', 'placed'],
     seed: 2,

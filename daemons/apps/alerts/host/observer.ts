@@ -113,14 +113,14 @@ export class Observer {
   async #etcd(): Promise<HealthBody['etcd']> {
     const etcd = await openKeyStore(this.#neighbours.etcd)
     const check = async (member: Member): Promise<EtcdMemberBody> => {
-      const { well, lines } = await checkMember(
+      const { well, answer } = await checkMember(
         etcd.http,
         member,
         ANSWER_MS_MAX,
         new AbortController().signal,
       )
-      const alarm = /\(ALARM (\w+)\)/.exec(lines)?.[1]
-      const state = well ? 'healthy' : lines.includes(' is unreachable: ') ? 'unreachable' : 'unhealthy'
+      const alarm = well ? undefined : /^ALARM (\w+)$/.exec(answer?.reason ?? '')?.[1]
+      const state = well ? 'healthy' : answer === undefined ? 'unreachable' : 'unhealthy'
       const hosts = member.peerURLs.flatMap(url => URL.parse(url)?.hostname ?? [])
       return { id: member.id, name: member.name, hosts, state, ...(alarm && { alarm }) }
     }

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { DrainWatch, drainPlan } from '#lib/apps/drain/plan.ts'
 import { servicesOf } from '#lib/apps/drain/serving.ts'
-import type { DrainBody, RestartBody, ServingBody } from '#lib/apps/drain/shapes.ts'
+import type { DrainBody, RestartBody, RestartWorkBody, ServingBody } from '#lib/apps/drain/shapes.ts'
 import { isDrained } from '#lib/fleet/drain.ts'
 import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
@@ -59,6 +59,10 @@ export function drainRoutes(parts: Parts): Route[] {
         exchange.send({ services, proxy: await ingress.state() } satisfies ServingBody)
       },
     },
+    local('GET', '/v1/restart/work', async exchange => {
+      await Promise.all([allApps(store), fleet.look()])
+      exchange.send({ work: restart.work() } satisfies RestartWorkBody)
+    }),
     local('POST', '/v1/restart/drain', async exchange => {
       await Promise.all([allApps(store), fleet.look()])
       exchange.send({ waiting: (await restart.drain()).join(', ') } satisfies RestartBody)

@@ -145,7 +145,11 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
         'returning',
         `${isForeign ? 'somebody is rolling the app' : 'rolling'} back to revision ${app.target}`,
       )
-    else if (app.waiting !== '') once(`waiting ${app.waiting}`, `waiting for ${app.waiting}`)
+    if (app.waiting !== '' && (app.phase !== 'returning' || app.work !== undefined))
+      once(`waiting ${app.waiting}`, `waiting for ${app.waiting}`)
+    for (const { command } of app.work ?? [])
+      if (command !== undefined)
+        once(command, `note: this goes on until it is done; to end it, run ${command}`)
   }
   return 1
 }

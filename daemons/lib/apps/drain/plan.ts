@@ -4,7 +4,7 @@ import { isDrained } from '../../fleet/drain.ts'
 import type { Revision, Service } from '../revision.ts'
 import { ENDINGS_MAX } from '../rollout/failure.ts'
 import { spareOf } from '../rollout/healing.ts'
-import { anchorOf, isAtWork, machineOf, placesFor } from '../rollout/relocate.ts'
+import { isAtWork, type Mobility, machineOf, mobilityOf, placesFor } from '../rollout/relocate.ts'
 import {
   type AppState,
   containerOf,
@@ -15,6 +15,7 @@ import {
   unitsByService,
 } from '../rollout/view.ts'
 import type { DrainedInstance } from './shapes.ts'
+import { workNeeding } from './work.ts'
 
 const ROLLING = ['preparing', 'rolling', 'watching', 'returning']
 
@@ -29,39 +30,40 @@ export function drainPlan(machineId: string, apps: Iterable<AppState>, view: Fle
         const service = revision?.services.find(one => one.name === name)
         const instance = { unit, app: app.name, service: name, index }
         if (service === undefined) return { ...instance, stays: 'its roll-out has not ended' }
-        const stays = whyItStays(machineId, app, revision!, service, view) || idleness(view, unit)
-        if (stays !== '') return { ...instance, stays }
+        const fate = fateOf(machineId, app, revision!, service, view)
+        if (fate.kind === 'stays') return { ...instance, stays: fate.why }
+        if (!isAtWork(view, unit)) return { ...instance, stays: 'it does not run' }
         return service.stopsFirst === '' ? instance : { ...instance, stopsFirst: service.stopsFirst }
       })
   })
 }
 
-function idleness(view: FleetView, unit: string): string {
-  return isAtWork(view, unit) ? '' : 'it does not run'
-}
-
-function whyItStays(
+/** `fateOf` tells whether a service can leave a machine now. */
+function fateOf(
   machineId: string,
   { name: app, head }: AppState,
   revision: Revision,
   service: Service,
   view: FleetView,
-): string {
-  const anchor = anchorOf(revision, service)
-  if (anchor !== '') return anchor
-  if (head.phase === 'failed') return 'its roll-out has failed'
+): Mobility {
+  const stays = (why: string): Mobility => ({ kind: 'stays', why })
+  const mobility = mobilityOf(revision, service)
+  if (mobility.kind === 'stays') return mobility
+  if (head.phase === 'failed') return stays('its roll-out has failed')
   if (placesFor(app, service, view).every(id => id === machineId)) {
     const hasOthers = view.machines.values().some(one => one.id !== machineId && !isDrained(one))
-    return hasOthers
-      ? 'no other machine meets its constraints, or has its ports free'
-      : 'no other machine takes units'
+    return stays(
+      hasOthers
+        ? 'no other machine meets its constraints, or has its ports free'
+        : 'no other machine takes units',
+    )
   }
   const spare = spareOf(app, service)
   const { reason = '', machineID } = view.units.get(spare) ?? {}
-  if (reason !== '') return `its replacement has no machine: ${reason}`
+  if (reason !== '') return stays(`its replacement has no machine: ${reason}`)
   const restarts = containerOf(view, spare, machineID)?.restarts ?? 0
   const isFailing = stateOf(view, spare) === 'failed' || (restarts >= ENDINGS_MAX && !isHealthy(view, spare))
-  return isFailing ? `its replacement fails on ${view.machines.get(machineID ?? '')?.name}` : ''
+  return isFailing ? stays(`its replacement fails on ${view.machines.get(machineID ?? '')?.name}`) : mobility
 }
 
 /** `DrainWatch` follows one drain. It remembers which services were healthy, since only those are worth a wait. */
@@ -90,14 +92,14 @@ export class DrainWatch {
           !(isRolling && touched.includes(service.name)) && this.#isMoving(app, revision!, service, view),
       )
       return [
-        ...(rollout ? [`the roll-out of ${app.name}`] : []),
+        ...(rollout ? [`the roll-out of ${app.name}`] : workNeeding(this.#machineId, [app], view)),
         ...moving.map(({ name }) => `${app.name}.${name}`),
       ]
     })
   }
 
   #isMoving(app: AppState, good: Revision, service: Service, view: FleetView): boolean {
-    if (whyItStays(this.#machineId, app, good, service, view) !== '') return false
+    if (fateOf(this.#machineId, app, good, service, view).kind === 'stays') return false
     const key = `${app.name}.${service.name}`
     const spare = spareOf(app.name, service)
     const isIdle = (unit: string): boolean =>

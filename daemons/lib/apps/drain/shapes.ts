@@ -5,7 +5,8 @@
  *   POST   /v1/machines/ID/drain   lines to DrainBody, when the instances have left a drained machine
  *   GET    /v1/serving             ServingBody
  *   GET    /v1/site/ingress        ProxyBody
- *   POST   /v1/restart/drain       RestartBody; on the unix socket only, like the next two
+ *   GET    /v1/restart/work        RestartWorkBody; on the unix socket only, like the next three
+ *   POST   /v1/restart/drain       RestartBody
  *   POST   /v1/restart/leave       lines to {}
  *   DELETE /v1/restart             {}
  */
@@ -29,6 +30,11 @@ export interface DrainBody {
 export interface RestartBody {
   /** The services and roll-outs that the drain still waits for; `''` when the machine may go. */
   waiting: string
+}
+
+export interface RestartWorkBody {
+  /** The jobs, restores and moves that a restart of this machine would cut off. */
+  work: string[]
 }
 
 export interface ProxyBody {

@@ -5,7 +5,7 @@ import { hasDataAtHome } from '../mounted.ts'
 import { homeUnit, instanceOf } from '../names.ts'
 import { keyOf, type Revision, type Service } from '../revision.ts'
 import { settled } from './begin.ts'
-import { failing, faultOf, STALL_MS_MAX, stallOf, TASK_MS_MAX } from './failure.ts'
+import { dueFault, failing, isStalled, stallOf } from './failure.ts'
 import { settlingHome } from './fixtures.ts'
 import { Vigil } from './healing.ts'
 import { keep, keepUntouched } from './keep.ts'
@@ -137,11 +137,11 @@ function prepareHome(scene: Scene, target: Revision, home: Home): Stage<{ head: 
   return { kind: 'finished', head: ready }
 }
 
-/** `waitOrFail` bounds each wait of `preparing`. A running task gets longer, since images and data may be large. */
+/** `waitOrFail` bounds each wait of `preparing`. A running task has no deadline, since images and data may be large. */
 function waitOrFail({ app, view, timers }: Scene, waiting: string, more: Partial<Decision> = {}): Decision {
-  return timers.now - timers.progressAt < (timers.task === 'running' ? TASK_MS_MAX : STALL_MS_MAX)
-    ? { steps: [], waiting, ...more }
-    : failing(app, view, { reason: `it waited too long for ${waiting}` })
+  return isStalled(timers)
+    ? failing(app, view, { reason: `it waited too long for ${waiting}` })
+    : { steps: [], waiting, ...more }
 }
 
 function pending(decision: Decision): Stage<never> {
@@ -156,7 +156,7 @@ function roll(scene: Scene, target: Revision): Decision {
 
   // 1. A failed unit fails a roll-out. A rollback has no other revision left, so it keeps trying until it stalls.
   const fault =
-    (isReturning ? undefined : faultOf(app, target, view, timers)) ?? stallOf(app, target, view, timers)
+    (isReturning ? undefined : dueFault(app, target, view, timers)) ?? stallOf(app, target, view, timers)
   if (fault !== undefined) return failing(app, view, fault)
 
   // 2. The jobs of an abandoned revision, and dropped services that stop first, may hold data or ports that the target
@@ -260,9 +260,8 @@ function remove({ app, view, timers, units }: Scene): Decision {
   if (head.home === undefined || !hasDataAtHome(head)) return becoming(null)
   if (!head.deletesData) return becoming(removed)
   const { task } = timers
-  const isLate = timers.now - timers.progressAt >= (task === 'running' ? TASK_MS_MAX : STALL_MS_MAX)
   if (typeof task === 'object' && 'made' in task) return becoming(null)
-  if (typeof task !== 'object' && !isLate)
+  if (typeof task !== 'object' && !isStalled(timers))
     return {
       steps: [],
       task: { kind: 'delete', home: head.home },

@@ -23,6 +23,8 @@ export interface Fetch {
   machineId: string
 }
 
+export type Mobility = { kind: 'moves' } | { kind: 'stays'; why: string }
+
 export interface Relocation {
   needsSpare: boolean
   /** The unit to destroy now. It is created again when it has stopped, and fleet then places it elsewhere. */
@@ -48,7 +50,7 @@ export class Moves {
   }
 
   observe(good: Revision, view: FleetView, now: number): void {
-    const services = good.services.filter(service => anchorOf(good, service) === '')
+    const services = good.services.filter(service => mobilityOf(good, service).kind === 'moves')
     const places = new Map(
       services.flatMap(service => namesOf(good.app, service)).map(unit => [unit, machineOf(view, unit)]),
     )
@@ -105,11 +107,22 @@ export class Moves {
 
 /** `anchorOf` says why the instances of a service are never moved. It is `''` if they may be. */
 export function anchorOf(revision: Revision, service: Service): string {
-  if (service.kind === 'global') return 'it runs on every machine'
-  if (service.kind === 'job') return 'it is a job, and would run again'
-  if (service.isAtHome) return service.data.length > 0 ? 'its data is here' : "it runs on the app's home"
-  if (neverRestarts(service)) return 'it has restart: "no", and would run again'
-  return isReplaceable(revision, service) ? '' : 'it writes to a path of this machine'
+  const mobility = mobilityOf(revision, service)
+  return mobility.kind === 'stays' ? mobility.why : ''
+}
+
+/** `mobilityOf` tells whether the instances of a service may ever be moved. */
+export function mobilityOf(revision: Revision, service: Service): Mobility {
+  if (service.kind === 'global') return staying('it runs on every machine')
+  if (service.kind === 'job') return staying('it is a job, and would run again')
+  if (service.isAtHome)
+    return staying(service.data.length > 0 ? 'its data is here' : "it runs on the app's home")
+  if (neverRestarts(service)) return staying('it has restart: "no", and would run again')
+  return isReplaceable(revision, service) ? { kind: 'moves' } : staying('it writes to a path of this machine')
+}
+
+function staying(why: string): Mobility {
+  return { kind: 'stays', why }
 }
 
 /** `placesFor` returns the machines that are not drained and could take a further instance. It ignores reservations. */
@@ -144,7 +157,7 @@ export function relocate(
   view: FleetView,
   moves: Moves,
 ): Relocation {
-  if (anchorOf(good, service) !== '') return { needsSpare: false }
+  if (mobilityOf(good, service).kind === 'stays') return { needsSpare: false }
   const spare = spareOf(good.app, service)
   const misplaced = units.filter(unit => isAtWork(view, unit) && isMisplaced(view, unit))
   const crowded = moves.mayPart(service.name) ? crowdedOn(good.app, service, view) : undefined

@@ -3,7 +3,7 @@
 import type { Head, Transfer } from '../head.ts'
 import type { Revision } from '../revision.ts'
 import { isPastReturn, settled } from './begin.ts'
-import { failing, STALL_MS_MAX, TASK_MS_MAX } from './failure.ts'
+import { failing, isStalled } from './failure.ts'
 import { doneWith } from './once.ts'
 import { becoming, type Decision, destroying } from './steps.ts'
 import type { Timers } from './timers.ts'
@@ -22,8 +22,8 @@ export function transferring(app: AppState, target: Revision, view: FleetView, t
   const { head } = app
   const transfer = head.transfer!
   const { kind, step } = transfer
-  const { task, now, progressAt } = timers
-  const isLate = now - progressAt >= (task === 'running' ? TASK_MS_MAX : STALL_MS_MAX)
+  const { task } = timers
+  const isLate = isStalled(timers)
   const fail = (reason: string, machineId?: string): Decision =>
     failing(isPastReturn(head) ? { ...app, head: withoutReturn(head) } : app, view, { reason, machineId })
   const wait = (waiting: string, more: Partial<Decision> = {}): Decision =>

@@ -18,11 +18,15 @@ import {
   type Unit,
   unitsByService,
 } from '../rollout/view.ts'
-import type { AppBody, InstanceBody, ServiceBody } from '../shapes.ts'
-import { UNHEALTHY } from './lines.ts'
+import type { AppBody, InstanceBody, ServiceBody, WorkBody } from '../shapes.ts'
+import { PORT_CLOSED, UNHEALTHY } from './lines.ts'
+import { withWork, workOf, workText } from './work.ts'
 
 /** `LastLine` returns the last line of an instance that is in trouble, or `''` if it is not known. */
 export type LastLine = (unit: string, machineId: string) => string
+
+/** `Shortage` is why a service lacks instances. `words` are those of the container, or of its check. */
+type Shortage = NonNullable<ServiceBody['cause']> & { words?: string }
 
 const TAG_DIGITS = 16
 /** The instance with the first of these states explains its service. */
@@ -39,6 +43,7 @@ export function statusOf(
   const { phase, target, good, before, touched, generation, home, failure } = app.head
   const revision = app.revisions.get(target)
   const units = unitsByService(view, app.name)
+  const work = workOf(app, view)
   const history = [...app.revisions.values()]
     .flatMap(({ number, deployed }) => (deployed === undefined ? [] : { revision: number, ...deployed }))
     .sort((a, b) => a.revision - b.revision)
@@ -52,11 +57,12 @@ export function statusOf(
     ...(history.length > 0 && { history }),
     touched,
     ...(generation !== undefined && { generation }),
-    waiting: waitingFor(app, view),
+    waiting: withWork(waitingFor(app, view), work),
+    ...(work.length > 0 && { work }),
     ...(home && { home: { ...home, isUp: view.machines.has(home.id) } }),
     ...(failure && { failure }),
     services: (revision?.services ?? []).map(service =>
-      serviceBody(app, service, units.get(service.name) ?? [], view, lastLine),
+      serviceBody(app, service, units.get(service.name) ?? [], view, lastLine, work),
     ),
     ports: revision?.ports ?? [],
     routes: revision?.routes ?? [],
@@ -74,6 +80,7 @@ function serviceBody(
   units: readonly Unit[],
   view: FleetView,
   lastLine: LastLine,
+  work: readonly WorkBody[],
 ): ServiceBody {
   const { name, kind, since, count, dependsOn = [] } = service
   const instances = units.flatMap(unit => instancesOf(unit, kind === 'global', view))
@@ -88,8 +95,11 @@ function serviceBody(
   const over = isOneOff(service) ? namesOf(app.name, service).filter(isOver).length : 0
   const ready = kind === 'job' && isDone(app, name) ? wanted : serving + over
   const present = instances.filter(({ unit }) => view.units.has(unit))
-  const why = ready >= wanted ? '' : whyShort(app, service, present, view, lastLine)
+  const slow = work.find(one => one.service === name)
+  const short = ready >= wanted ? undefined : whyShort(app, service, present, view, lastLine, slow)
+  const why = short === undefined ? '' : `${short.text}${short.words ? `: ${short.words}` : ''}`
   const more = {
+    ...(short && { cause: { kind: short.kind, text: short.text } }),
     ...(over > 0 && over === count && { isDone: true }),
     ...(dependsOn.length > 0 && { dependsOn }),
   }
@@ -127,33 +137,49 @@ function whyShort(
   instances: readonly InstanceBody[],
   view: FleetView,
   lastLine: LastLine,
-): string {
+  slow: WorkBody | undefined,
+): Shortage {
   const { phase, home } = head
-  if (phase === 'removing') return 'is being removed'
-  if (service.isAtHome && home !== undefined && !view.machines.has(home.id))
-    return `waits for ${home.name}, which ${service.data.length > 0 ? 'has its data' : "is the app's home"}`
+  const plain = (text: string): Shortage => ({ kind: 'other', text })
+  if (phase === 'removing') return plain('is being removed')
+  if (service.isAtHome && home !== undefined && !view.machines.has(home.id)) {
+    const role = service.data.length > 0 ? 'has its data' : "is the app's home"
+    return { kind: 'home', text: `waits for ${home.name}, which ${role}` }
+  }
   const lapsed = instances.find(
     one => one.state === 'passed' && (one.unhealthy !== undefined || one.hasEnded),
   )
-  if (lapsed?.unhealthy !== undefined) return `unhealthy on ${lapsed.machine?.name}: ${lapsed.unhealthy}`
+  if (lapsed?.unhealthy !== undefined)
+    return { kind: 'check', text: `unhealthy on ${lapsed.machine?.name}`, words: lapsed.unhealthy }
   const start = `fleetctl start ${app} ${service.name} starts it`
   if (lapsed !== undefined && !isOneOff(service))
-    return `exited with status 0 on ${lapsed.machine?.name}; ${start}`
+    return plain(`exited with status 0 on ${lapsed.machine?.name}; ${start}`)
   const [worst] = WORST_FIRST.flatMap(wanted => instances.find(({ state }) => state === wanted) ?? [])
+  if (slow !== undefined && (worst === undefined || worst.state === 'starting')) {
+    const fresh = worst?.machine && lastLine(worst.unit, worst.machine.id)
+    return { ...plain(workText(slow)), words: fresh || (slow.line ?? '') }
+  }
   if (worst === undefined)
-    return phase === 'failed' ? 'was not started, because the roll-out failed' : 'waits for its turn'
+    return plain(phase === 'failed' ? 'was not started, because the roll-out failed' : 'waits for its turn')
   const { unit, state, machine, unhealthy, closed, lastExit } = worst
-  if (state === 'stopped') return `was stopped; ${start}`
-  if (machine === undefined) return view.units.get(unit)?.reason || 'waits for a machine'
-  if (state === 'waiting') return `waits for fleet on ${machine.name}`
-  const reason =
-    view.states.get(unit)?.find(({ machineID }) => machineID === machine.id)?.reason ||
-    (unhealthy === undefined ? closed : `${UNHEALTHY}: ${unhealthy}`) ||
-    (lastExit?.cause === 'memory' ? `it ${exitText(lastExit)}` : '')
+  if (state === 'stopped') return plain(`was stopped; ${start}`)
+  if (machine === undefined) {
+    const text = view.units.get(unit)?.reason
+    return text ? { kind: 'unplaced', text } : plain('waits for a machine')
+  }
+  if (state === 'waiting') return plain(`waits for fleet on ${machine.name}`)
+  const report = view.states.get(unit)?.find(({ machineID }) => machineID === machine.id)
+  const check = report?.reason ? undefined : unhealthy === undefined ? closed : `${UNHEALTHY}: ${unhealthy}`
+  const reason = report?.reason || check || (lastExit?.cause === 'memory' ? `it ${exitText(lastExit)}` : '')
+  const isRunningJob = service.kind === 'job' && report?.systemdSubState === 'start'
   // A unit that restarts for ever is starting for most of the time. In a roll-out that is not a problem yet.
   const isTrouble = state !== 'starting' || phase === 'running' || phase === 'failed'
   const last = reason || lastLine(unit, machine.id)
-  const line = reason || isTrouble || last.startsWith(UNHEALTHY) ? last : ''
-  const verb = state === 'failed' ? 'failed' : state === 'restarting' ? 'restarts' : 'starts'
-  return `${verb} on ${machine.name}${line && `: ${line}`}`
+  // A machine of an older release tells of a failing check only in its journal.
+  const isCheck = Boolean(check) || last.startsWith(UNHEALTHY) || last.startsWith(PORT_CLOSED)
+  const isShown = reason !== '' || isTrouble || isRunningJob || last.startsWith(UNHEALTHY)
+  const verb =
+    state === 'failed' ? 'failed' : state === 'restarting' ? 'restarts' : isRunningJob ? 'running' : 'starts'
+  const text = `${verb} on ${machine.name}`
+  return isShown ? { kind: isCheck ? 'check' : 'other', text, words: last } : plain(text)
 }

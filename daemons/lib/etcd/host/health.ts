@@ -11,7 +11,7 @@ export async function checkMember(
   { id, clientURLs }: Member,
   timeoutMs: number,
   interrupted: AbortSignal,
-): Promise<{ well: boolean; lines: string }> {
+): Promise<{ well: boolean; lines: string; answer?: { reason: string } }> {
   if (clientURLs.length === 0)
     return { well: false, lines: `member ${id} is unreachable: no available published client urls\n` }
   let lines = ''
@@ -23,7 +23,11 @@ export async function checkMember(
       const { well, reason } = readHealth(body)
       const word = well ? 'healthy' : 'unhealthy'
       const why = well || reason === '' ? '' : ` (${reason})`
-      return { well, lines: `${lines}member ${id} is ${word}: got ${word} result from ${url}${why}\n` }
+      return {
+        well,
+        lines: `${lines}member ${id} is ${word}: got ${word} result from ${url}${why}\n`,
+        answer: { reason },
+      }
     } catch (error) {
       lines += `failed to check the health of member ${id} on ${url}: ${describe(url, error)}\n`
     }
