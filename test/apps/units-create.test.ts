@@ -97,7 +97,8 @@ t.test('missing data is not recreated, and two versions never share data', async
   })
   const first = revisionOf(db('1'))
   m.deploy([first, revisionOf(db('2'), { running: first })], { made: ['volume shop_db'] })
-  m.world.missingData = ['volume shop_db']
+  m.world.missingData = ['volume shop_db', 'web']
+  await t.rejects(m.create('shop.web.r1@1'), { message: 'a path of web is missing' })
   await t.rejects(m.create('shop.db.r1@1'), { message: 'volume shop_db is missing' })
   t.strictSame([m.fake.containers.size, m.fake.volumes.size], [0, 0])
   m.world.missingData = []

@@ -55,6 +55,9 @@ export async function openMachine(t: Test) {
         const lost = keys.find(key => !made.includes(key) || world.missingData.includes(key))
         if (lost !== undefined) throw new UserError(`${lost} is missing`)
       },
+      async checkPaths({ name }) {
+        if (world.missingData.includes(name)) throw new UserError(`a path of ${name} is missing`)
+      },
     },
   })
   const say = (line: string): void => void lines.push(line)

@@ -1,7 +1,42 @@
 import { edits, type Mistake } from '../lib/planted/bug.ts'
 
+const HOST = 'daemons/apps/data/host'
+const PLAN = 'daemons/lib/apps/plan'
+
+function mistake(name: string, file: string, test: string, from: string, to: string): Mistake {
+  return { name: `apps: ${name}`, test: `${test}.test.ts`, edits: edits(`${file}.ts`, [from, to]) }
+}
+
+const onHome = (name: string, file: string, test: string, from: string, to: string) =>
+  mistake(name, `${HOST}/${file}`, `${HOST}/${test}`, from, to)
+const inPlan = (name: string, file: string, from: string, to: string) =>
+  mistake(name, `${PLAN}/${file}`, `${PLAN}/sharing`, from, to)
+
 /** Mistakes in the code that decides about apps' data. */
 export const APPS_LOSSES: readonly Mistake[] = [
+  inPlan("a copy is planned on the first app's data", 'plan', '...sharing.refusals,', ''),
+  inPlan("an undeployed app's data counts as free", 'sharing', ', ...kept]', ']'),
+  inPlan('a home is chosen that lacks /etc/ntfy', 'plan', '...unevenPaths(revision, cluster.contents),', ''),
+  mistake(
+    'a folder below /etc is not data',
+    'daemons/lib/apps/translate/mounts',
+    `${PLAN}/sharing`,
+    'isAppPath(path) && ',
+    'false && ',
+  ),
+  onHome(
+    "the home adopts another app's data",
+    'data',
+    'neighbours',
+    'await this.neighbours.claim(revision, fresh)',
+    '',
+  ),
+  onHome('two deploys claim data at once', 'neighbours', 'neighbours', 'this.#turns.take(work)', 'work()'),
+  onHome("a link hides another app's data", 'neighbours', 'neighbours', 'overlaps(one.path, real)', 'false'),
+  onHome('a restore starts without /etc/ntfy', 'replace', 'guards', 'if (!isAtHome)', 'if (false)'),
+  onHome('a swap begins without all parts', 'replace', 'guards', 'before.swappingIn !== generation', 'false'),
+  onHome('old data that predates the app is deleted', 'eraser', 'eraser', 'if (isOwn && ', 'if ('),
+  onHome('data that --empty has left is deleted', 'eraser', 'eraser', '!held.includes(true)', 'true'),
   {
     name: 'apps: every undeploy deletes the data',
     edits: edits('daemons/apps/api/host/apps.ts', ["exchange.query.get('data') === 'delete'", 'true']),

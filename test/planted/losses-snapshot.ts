@@ -31,6 +31,11 @@ export const SNAPSHOT_LOSSES: readonly Mistake[] = [
     'await store.unmap()',
     'await store.unmap().catch(() => 0)',
   ),
+  inStore(
+    'an unlinked store frees its blocks',
+    "held.set(file, await open(file, 'wx', 0o600))",
+    "await (await open(file, 'wx', 0o600)).close()",
+  ),
   mistake('an origin with an offset is accepted', 'tables', 'extents', ') 0|snapshot', ') \\d+|snapshot'),
   mistake('a disk below a path counts as STATE', 'mounts', 'mounts', 'parent === mount.id &&', 'false &&'),
 ]

@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import t from 'tap'
 import {
   bind,
@@ -211,4 +212,9 @@ t.test('the writers and readers of a path of the system live at home', async t =
     /^paths that the system lacks are data.* \(\/etc\/keys\/live, \/etc\/keys, \/var\/log\/c\)$/,
   ])
   t.match(translationOf({ f: writes('/etc/docker') }).notes, [/^f lives at the app's home.*not exported/])
+})
+
+t.test("nothing that the image has below /etc becomes an app's data", async t => {
+  const names = readdirSync(new URL('../../../../image/overlay/etc', import.meta.url))
+  t.strictSame(revisionOf(web(...names.map(name => bind(`/etc/${name}`, `/${name}`)))).data, [])
 })

@@ -1,8 +1,9 @@
 import { sentParts } from '../images/image.ts'
 import type { Image, Route, Service } from '../revision.ts'
+import { TIMEOUT_LABEL } from '../rollout/work.ts'
 import { usesWrittenPath } from './binds.ts'
 import type { Draft } from './draft.ts'
-import { isMapping, own } from './field.ts'
+import { Field, isMapping, own } from './field.ts'
 import { tiesOf } from './ties.ts'
 import { LIGHT_ATTACH, unitTextOf } from './unit-text.ts'
 
@@ -142,6 +143,15 @@ function review(
   }
   if (count > 1 && draft.data.size > 0)
     report.note(`the ${count} instances of ${name} share their data, on one machine`)
+  const timeout = new Field(
+    draft.labels.get(TIMEOUT_LABEL),
+    `${draft.field.place}.labels.${TIMEOUT_LABEL}`,
+    report,
+  )
+  if (!timeout.isEmpty && kind !== 'job')
+    timeout.refuse('only a job has a timeout', 'Take it out, or give the health check a start_period')
+  // The leader would read a mistyped limit as none.
+  else if (!timeout.isEmpty) timeout.milliseconds()
   const hasFixedPort = [...draft.bindings.values()].flat().some(({ HostPort }) => /^\d+$/.test(HostPort))
   if (count > 1 && isAtHome && hasFixedPort)
     draft.field

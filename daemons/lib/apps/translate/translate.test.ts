@@ -350,3 +350,13 @@ t.test("a service that runs Docker's own attach is not restarted for the script"
   t.strictSame(serviceOf({}, { running }), old)
   t.match(serviceOf({ command: ['new'] }, { running }).unit, /^ExecStart=docker /m)
 })
+
+t.test('only a job takes a timeout, and only a duration', async t => {
+  const refusals = (text, depends_on) =>
+    translationOf({ migrate: { labels: { 'orlop.timeout': text } }, web: { depends_on } }).refusals
+  t.strictSame(refusals('30m', afterJob('migrate')), [])
+  t.match(refusals('soon', afterJob('migrate')), [
+    /^services.migrate.labels.orlop.timeout: it is not a duration/,
+  ])
+  t.match(refusals('30m', after('migrate')), [/only a job has a timeout/])
+})
