@@ -91,12 +91,14 @@ export function startLines({ phase, services, touched }: AppBody): string[] {
   if (phase === 'preparing') return []
   return services
     .filter(({ name }) => touched.includes(name))
-    .flatMap(({ name, since, instances, why }) =>
+    .flatMap(({ name, since, instances, why, cause }) =>
       instances
         .filter(instance => instance.since === since)
         .flatMap(({ state, machine }) => {
           // Every new unit waits a moment for its machine. Only a reason of fleet is news.
-          const hasReason = state === 'waiting' && why !== '' && !why.startsWith('waits for ')
+          // An appd of an older release sends no cause, and its wording no longer changes.
+          const isUnplaced = cause ? cause.kind === 'unplaced' : why !== '' && !why.startsWith('waits for ')
+          const hasReason = state === 'waiting' && isUnplaced
           if (machine === undefined) return hasReason ? `${name}: ${why}` : []
           if (state === 'restarting') return `${name}: exited on ${machine.name}, and restarts`
           return state === 'starting' ? `${name}: starting on ${machine.name}` : []
@@ -106,11 +108,13 @@ export function startLines({ phase, services, touched }: AppBody): string[] {
 
 /** `checkLines` tells of the health checks and ports for which a roll-out waits. */
 export function checkLines(app: AppBody | undefined): string[] {
-  return (app?.services ?? []).flatMap(({ name, why }) =>
-    why.includes(UNHEALTHY) || why.includes(PORT_CLOSED) || why.startsWith('unhealthy')
-      ? `${name}: ${why}`
-      : [],
-  )
+  return (app?.services ?? []).flatMap(({ name, why, cause }) => {
+    // An appd of an older release sends no cause, and its wording no longer changes.
+    const isCheck = cause
+      ? cause.kind === 'check'
+      : why.includes(UNHEALTHY) || why.includes(PORT_CLOSED) || why.startsWith('unhealthy')
+    return isCheck ? `${name}: ${why}` : []
+  })
 }
 
 /** `appsLines` lists all apps. */

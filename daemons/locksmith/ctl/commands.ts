@@ -48,7 +48,11 @@ export const COMMANDS: readonly Command[] = [
       'locksmithd releases the lock when the machine is healthy, and its apps serve again.',
     ],
     flags: [
-      { names: ['no-drain'], type: 'bool', usage: 'do not wait for instances to move' },
+      {
+        names: ['no-drain'],
+        type: 'bool',
+        usage: 'do not wait for instances to move, nor for a job, restore or move',
+      },
       ...CONSENT_FLAGS,
     ],
     run: reboot,

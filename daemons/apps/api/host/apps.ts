@@ -75,6 +75,7 @@ export function appRoutes(parts: Parts): Route[] {
     secure: reference => courier.secure(reference, progress),
     proxies: () => proxiesOf(parts),
     holders: name => holdersOf(parts, name),
+    contents: paths => parts.sites.contents(app, paths),
     backups: parts.backups,
     warning: async () =>
       parts.keys && fixesWarning(await readReport(parts.keys), () => machineVersions(parts)),
