@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { DrainWatch } from '#lib/apps/drain/plan.ts'
 import { APPD_SOCKET } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { call } from '../../daemons/apps/api/host/call.ts'
@@ -25,7 +26,7 @@ async function serve(t) {
     return result
   }
   const routes = drainRoutes({
-    store: { apps: () => new Map([['shop', scene.app]]) },
+    store: { apps: () => (failing.delete('listing') ? undefined : new Map([['shop', scene.app]])) },
     fleet: { look: async () => checked('look', scene.view) },
     ingress: { state: async () => ({ isInstalled: true, state: 'serves' }) },
     restart: {
@@ -58,6 +59,8 @@ t.test("locksmith gets each of appd's answers, and no failure passes for one", a
   await apps.leave()
   await apps.stay()
   t.strictSame(acts, ['work', 'drain', 'leave', 'stay'])
+  // An appd that has not listed the apps yet must not say that there are none.
+  failing.add('listing')
   t.strictSame(await apps.serving(), {
     services: { 'shop.db': { ready: 1, wanted: 1 }, 'shop.web': { ready: 1, wanted: 1 } },
     proxy: { isInstalled: true, state: 'serves' },
@@ -81,6 +84,7 @@ t.test('the wait for a drain ends when the instances serve elsewhere, and not by
   )
   scene.place = () => 'n'
   scene.fate = name => (name.includes('@1') ? 'starting' : 'passed')
+  failing.add('listing')
   let isElsewhere = false
   const looks = []
   const { instances } = await wait(line => {
@@ -99,12 +103,22 @@ t.test('the wait for a drain ends when the instances serve elsewhere, and not by
   )
 })
 
-t.test('a drain that somebody has ended is not reported as done', async t => {
-  const { wait } = await serve(t)
+t.test('a drain has no deadline, but one that somebody has ended is not reported as done', async t => {
+  const { scene, wait } = await serve(t)
   const now = performance.now.bind(performance)
   t.teardown(() => delete performance.now)
-  await t.rejects(
-    wait(() => (performance.now = () => now() + 31_000)),
-    { message: 'core is not drained any more' },
-  )
+  const stages = [
+    // The mark shows only a moment after it was set.
+    () => {
+      scene.setMachine('m', { 'orlop.drained': 'yes' })
+      performance.now = () => now() + 3_600_000
+    },
+    () => scene.setMachine('m'),
+  ]
+  const looks = t.capture(DrainWatch.prototype, 'pending', () => {
+    queueMicrotask(() => stages.shift()?.())
+    return ['shop.web']
+  })
+  await t.rejects(wait(), { message: 'm is not drained any more' })
+  t.equal(looks().length, 3)
 })

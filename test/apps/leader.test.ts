@@ -17,10 +17,11 @@ const JOB = 'shop.migrate.r2@1.service'
 const NEVER = () => new Promise(() => {})
 
 /** `acts` logs what the leader does. A function in `before`, by the start of an act, runs once in its place or before it. */
-async function cluster(t, services = { db: DB }) {
+async function cluster(t, services = { db: DB }, watchers = []) {
   const world = new TestFleet()
   const { clock } = world
   const [scene, acts, before, listeners] = [new Scene(), [], new Map(), new Set()]
+  const prunedIn = []
   const endings = [new AbortController()]
   t.teardown(() => {
     for (const ending of endings) ending.abort()
@@ -78,7 +79,12 @@ async function cluster(t, services = { db: DB }) {
       await hook?.()
       return await write(...args)
     }
-    void new Leader({ ...parts, fleet, siteOf, machineId }).run(ending.signal)
+    const prune = parts.store.prune.bind(parts.store)
+    parts.store.prune = app => {
+      prunedIn.push(app.head.phase)
+      return prune(app)
+    }
+    void new Leader({ ...parts, fleet, siteOf, machineId, watchers }).run(ending.signal)
     return { link: parts.link, end: () => ending.abort() }
   }
   const user = open('user', endings[0].signal).store
@@ -102,7 +108,7 @@ async function cluster(t, services = { db: DB }) {
   await deploy(1, services)
   const first = await pass()
   const order = headOf => world.pass(command(headOf))
-  return { world, scene, fleet, before, leader, first, app, lead, command, order, pass, deploy }
+  return { world, scene, fleet, before, leader, first, app, lead, command, order, pass, deploy, prunedIn }
 }
 
 function always(before, start, hook) {
@@ -337,3 +343,41 @@ t.test('the wait after a long task has its own ten minutes', async t => {
   t.equal(await pass(12 * MINUTE_MS), 'pull db on m, make on m but [volume shop_db], -db.r1@1, +db.r1@1')
   t.strictSame([app().head.good, app().head.failure], [2, undefined])
 })
+
+t.test('a home that restarts after long work is asked again', async t => {
+  const { world, before, deploy, pass, app } = await cluster(t)
+  before.set('pull', () => world.clock.sleep(11 * MINUTE_MS).then(() => Promise.reject(new SiteAway('gone'))))
+  await deploy(2, { db: DB })
+  await pass(12 * MINUTE_MS)
+  t.equal(app().head.good, 2)
+})
+
+t.test('a new home makes all its data, and revisions are pruned only at the end', async t => {
+  const { scene, deploy, pass, prunedIn } = await cluster(t)
+  scene.setMachine('n')
+  await deploy(2, { db: DB }, { newHome: { id: 'n', name: 'n' } })
+  t.equal(await pass(), 'pull db on n, make on n but [], +home, -db.r1@1, +db.r2@1')
+  t.strictSame(prunedIn, ['running', 'running'])
+})
+
+t.test('after a step that fails or is slow, the next one waits', async t => {
+  const { world, before, scene, order, pass } = await cluster(t, { a: { count: 2 } })
+  before.set('-a.r1@1', refuse).set('-apps', () => world.clock.sleep(5_000))
+  await order(now => headForUndeploy(now, false, scene.view))
+  t.strictSame([await pass(4_000), await pass()], ['-a.r1@1, -a.r1@2', '-apps'])
+})
+
+t.test(
+  "appd's unit stays while alerts or backups may need it, and a user's unit of that name stays",
+  async t => {
+    const watcher = { isWanted: () => undefined, onChange: () => () => {} }
+    const { scene, order, pass } = await cluster(t, { a: {} }, [watcher])
+    await order(now => headForUndeploy(now, false, scene.view))
+    t.equal(await pass(), '-a.r1@1')
+    watcher.isWanted = () => true
+    t.equal(await pass(), '')
+    scene.step({ kind: 'launch', unit: 'apps.service', text: '[Service]\nExecStart=/bin/true\n' })
+    watcher.isWanted = () => false
+    t.equal(await pass(), '')
+  },
+)

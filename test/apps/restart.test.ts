@@ -76,6 +76,7 @@ t.test(
     scene.report('shop.web.r1@1.service', 'passed')
     t.strictSame(await ask(restart.drain()), [])
     t.equal(await pass(), 'mark m')
+    t.strictSame(scene.view.machines.get('m').metadata, { 'orlop.restarting': 'first' }, 'for this boot only')
   },
 )
 

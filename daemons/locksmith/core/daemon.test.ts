@@ -80,7 +80,7 @@ async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, .
       acts.push('…')
       daemon.stop()
     },
-    isGoingDown: async () => false,
+    isGoingDown: async () => state.isGoingDown === true,
     health: async () => ({ trouble: hook('health'), slot: 'b', uptimeMs: nowMs }),
     logins: async () => state.logins,
     warn: act('warn'),
@@ -251,4 +251,57 @@ t.test('after the restart the lock is kept until the machine and its apps are ba
   const outcome = { isGood: false, version: '2.0.0', reason: 'bad', at: 'later' }
   t.equal((await back({ outcome })).acts, 'fail, unlock, forget')
   t.equal((await back({ outcome, hooks: { fail } })).acts, '…', 'a bad version is recorded first')
+})
+
+t.test('a daemon that is stopped keeps a lock that is still needed', async t => {
+  const { holding } = (await run()).state
+  const byHand = { ...holding, isByHand: true }
+  const goDown = (state, daemon) => {
+    state.isGoingDown = true
+    daemon.stop()
+  }
+  for (const start of [
+    { hooks: { drain: goDown } },
+    { holders: ['m'], holding: byHand, minutes: 5 },
+    { holders: ['m'], holding, boot: 'second', hooks: { health: () => 'etcd is not healthy' } },
+  ])
+    t.strictSame((await run(start)).state.holders, ['m'])
+})
+
+t.test('a lock that is ours keeps its record, and so does a restart that is under way', async t => {
+  const isOurs = state => {
+    state.holders = ['m']
+    throw new LockError('is holder', 'this machine has the lock')
+  }
+  t.equal((await run({ hooks: { lock: once(isOurs) } })).acts, 'record, drain, confirm, leave, reboot')
+  const isUnderWay = state => {
+    state.isGoingDown = true
+    fail()
+  }
+  t.equal(
+    (await run({ hooks: { reboot: isUnderWay }, minutes: 5 })).acts,
+    'record, lock, drain, confirm, leave, …',
+  )
+})
+
+t.test('after any wait the drain and the last check are repeated', async t => {
+  const logIn = state => void Object.assign(state, { logins: 1 })
+  const again = await run({ hooks: { confirm: logIn } })
+  t.equal(again.acts, 'record, lock, drain, confirm, stay, warn, drain, confirm, leave, reboot')
+  const breakEtcd = state => void Object.assign(state, { isBroken: true })
+  const read = state => (state.isBroken && delete state.isBroken ? fail() : undefined)
+  const { acts } = await run({ hooks: { confirm: once(breakEtcd), read } })
+  t.equal(acts, 'record, lock, drain, confirm, drain, confirm, leave, reboot')
+})
+
+t.test('they are also repeated after a restart that was called off without a wait', async t => {
+  const newer = state =>
+    void Object.assign(state, { holding: { ...state.holding, store: { ...STORE, group: 'other' } } })
+  const { acts } = await run({ hooks: { confirm: once(newer) } })
+  t.equal(acts, `record, lock, drain, confirm, stay, unlock, forget, ${WAY}`)
+})
+
+t.test('a machine that has given the lock back warns people again', async t => {
+  const { acts } = await run({ logins: 1, hooks: { reboot: once(fail) } })
+  t.match(acts, /unlock, forget, record, lock, warn, drain/)
 })

@@ -165,3 +165,24 @@ t.test('an unhealthy instance is restarted in place when no machine takes a spar
   scene.setHealth(WEB, 'stuck')
   t.equal(scene.settle(60_000), '~web.r1@1')
 })
+
+t.test('a drain waits for a roll-out, and for an old instance until it has stopped', async t => {
+  const { scene, pending } = drained({ web: {} })
+  scene.stopsSlowly = () => true
+  t.strictSame(
+    [scene.deploy(revision(2, { web: {} })), pending()],
+    ['rolling +web.r2@1 -web.r1@1', 'the roll-out of shop'],
+  )
+  scene.view.states.delete(WEB)
+  t.equal(pending(), '')
+})
+
+t.test('a drain waits for a service in trouble until it serves from elsewhere', async t => {
+  const { scene, pending } = drained({ web: { count: 2 } })
+  scene.report(SECOND, 'restarting')
+  t.equal(pending(), 'shop.web')
+  scene.view.units.get(SECOND).machineID = 'n'
+  scene.report(SECOND, 'passed')
+  scene.report(WEB, 'restarting')
+  t.equal(pending(), '')
+})
