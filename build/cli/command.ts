@@ -281,9 +281,9 @@ function checkOperands({ name, usage, operands: { min, max }, actions }: Command
  * and passes them on as variables.
  */
 export function flagsKeptByNpm(command: Command, environment: Record<string, string | undefined>): string[] {
-  return keptByNpm(Object.keys(command.flags), environment).map(
-    name => `npm took --${name} for itself; ${PASS_FLAGS}`,
-  )
+  // Many set `yes` in their .npmrc, for npx. Without the flag a command only asks.
+  const flags = Object.keys(command.flags).filter(name => name !== 'yes')
+  return keptByNpm(flags, environment).map(name => `npm took --${name} for itself; ${PASS_FLAGS}`)
 }
 
 /** `refuseCautionKeptByNpm` stops `npm run orlop destroy --dry-run`, which would destroy. @throws UsageError */

@@ -114,51 +114,57 @@ export const clusterCommand: Command = {
   takesRest: true,
   verbatimActions: ['ssh', 'fleetctl'],
   examples: CLUSTER_EXAMPLES,
-  async run(parsed, context) {
-    const [name, ...operands] = parsed.operands as [string, ...string[]]
-    const action = ACTIONS[name]!
-    const wanted = action.operands.endsWith('...')
-      ? Math.max(1, operands.length)
-      : Number(action.operands !== '')
-    const hasRest = parsed.rest !== undefined && !['create', 'ssh', 'fleetctl'].includes(name)
-    if (operands.length !== wanted || hasRest)
-      throw new UsageError(
-        `cluster ${name}: wrong number of operands`,
-        `usage: orlop cluster ${name} ${action.operands}`.trimEnd(),
-      )
-    // npm runs scripts in the checkout, and says where the user stood.
-    if (process.env.npm_lifecycle_event === 'orlop' && process.env.INIT_CWD)
-      process.chdir(process.env.INIT_CWD)
-    const folder = await Folder.read(parsed.text('cluster')!)
-    if (folder.isNew && name !== 'create' && name !== 'iso')
-      throw new UserError(
-        `${folder.shown(SETTINGS_FILE)} is missing`,
-        'name the folder with --cluster, or run `orlop cluster create`',
-      )
-    if (name === 'update' && (parsed.text('builder') ?? folder.settings.builder) !== folder.settings.builder)
-      throw new UserError(
-        `${folder.shown(SETTINGS_FILE)} says "builder: ${folder.settings.builder}"`,
-        'change it there, and run `orlop cluster apply`',
-      )
-    const { root, progress, signal, print } = context
-    await using reach = await Ssh.open(folder.knownHosts, signal)
-    const releases = new Releases(folder, await findPassphrases(parsed), progress)
-    const asker = context.interactive ? terminalAsker(signal) : undefined
-    const session = {
-      root,
-      folder,
-      reach,
-      releases,
-      pack: (work: string) => packProgram(work, context, folder.settings.architecture),
-      asker,
-      by: userName(),
-      progress,
-      signal,
-      print,
-      pauseMs: PAUSE_MS,
-    }
-    return (await action.run(session, parsed, operands, context)) ?? 0
-  },
+  run: (parsed, context) => runCluster(parsed, context),
+}
+
+/** `runCluster` is the command. @param adapt lets a test put simulated servers in place of ssh */
+export async function runCluster(
+  parsed: Arguments,
+  context: CliContext,
+  adapt = (session: Session) => session,
+): Promise<number> {
+  const [name, ...operands] = parsed.operands as [string, ...string[]]
+  const action = ACTIONS[name]!
+  const wanted = action.operands.endsWith('...')
+    ? Math.max(1, operands.length)
+    : Number(action.operands !== '')
+  const hasRest = parsed.rest !== undefined && !['create', 'ssh', 'fleetctl'].includes(name)
+  if (operands.length !== wanted || hasRest)
+    throw new UsageError(
+      `cluster ${name}: wrong number of operands`,
+      `usage: orlop cluster ${name} ${action.operands}`.trimEnd(),
+    )
+  // npm runs scripts in the checkout, and says where the user stood.
+  if (process.env.npm_lifecycle_event === 'orlop' && process.env.INIT_CWD) process.chdir(process.env.INIT_CWD)
+  const folder = await Folder.read(parsed.text('cluster')!)
+  if (folder.isNew && name !== 'create' && name !== 'iso')
+    throw new UserError(
+      `${folder.shown(SETTINGS_FILE)} is missing`,
+      'name the folder with --cluster, or run `orlop cluster create`',
+    )
+  if (name === 'update' && (parsed.text('builder') ?? folder.settings.builder) !== folder.settings.builder)
+    throw new UserError(
+      `${folder.shown(SETTINGS_FILE)} says "builder: ${folder.settings.builder}"`,
+      'change it there, and run `orlop cluster apply`',
+    )
+  const { root, progress, signal, print } = context
+  await using reach = await Ssh.open(folder.knownHosts, signal)
+  const releases = new Releases(folder, await findPassphrases(parsed), progress)
+  const asker = context.interactive ? terminalAsker(signal) : undefined
+  const session = {
+    root,
+    folder,
+    reach,
+    releases,
+    pack: (work: string) => packProgram(work, context, folder.settings.architecture),
+    asker,
+    by: userName(),
+    progress,
+    signal,
+    print,
+    pauseMs: PAUSE_MS,
+  }
+  return (await action.run(adapt(session), parsed, operands, context)) ?? 0
 }
 
 function askingOf(parsed: Arguments): { isDryRun: boolean; isSure: boolean } {

@@ -66,10 +66,13 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
     print(
       "Whoever had a login may know the cluster's secrets: replace them with `orlop cluster apply --rotate`.",
     )
-  const away = cluster.flatMap(({ machine, trouble }) =>
+  refuse(awayLines(cluster), 'apply again when it is back, or remove it')
+}
+
+function awayLines(cluster: readonly Surveyed[]): string[] {
+  return cluster.flatMap(({ machine, trouble }) =>
     trouble === undefined ? [] : `${machine.name} is unreachable: ${trouble}`,
   )
-  refuse(away, 'apply again when it is back, or remove it')
 }
 
 function lacksBuilder(cluster: readonly Surveyed[], settings: Settings): boolean {
@@ -97,6 +100,8 @@ async function change(
     answering(before).map(({ machine }) => machine),
   )
   needDescent(session, cluster, options.overrules)
+  // The command would end well, though such a machine had kept a login that the plan revokes.
+  refuse(awayLines(cluster))
   // This comes before the record, which is how a command that is typed again knows who has had the keys.
   if (replacesKeys) await replaceKeys(session, cluster, folder.settings)
   // Each machine gets the record with its change: once a login is revoked anywhere, no older clone may be applied.

@@ -15,6 +15,7 @@ import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, with
 import { settleMembers, stepFor } from './members.ts'
 import { stock } from './serve.ts'
 import { confirm, confirmAtTerminal, refuse, type Session, shown } from './session.ts'
+import { Unreachable } from './shell.ts'
 import { ifUnreachable } from './ssh.ts'
 import { prepareUpdateServer } from './start.ts'
 
@@ -99,8 +100,10 @@ export async function remove(session: Session, name: string, options: RemoveOpti
     // The question and the lock may have taken long. What has changed meanwhile was not in the plan.
     const now = await survey(session)
     needDescent(session, now)
-    const isBack = !answers && answering(now).some(one => one.machine === machine)
-    if (isBack) refuse([`${name} answers again, and would be reset; type the command again to see that plan`])
+    if (answers !== answering(now).some(one => one.machine === machine)) {
+      const change = answers ? 'answers no more' : 'answers again, and would be reset'
+      refuse([`${name} ${change}; type the command again to see that plan`])
+    }
     if (!options.losesData)
       refuse(whyHome(await listApps(session, speaker.machine, options), machine, speaker.machine))
     await takeOut(session, now, machine, settings, speaker.machine)
@@ -208,7 +211,8 @@ async function takeOut(
   const attempt = (title: string, work: () => Promise<unknown>, advice: string) =>
     shown(session, title, work).catch((error: unknown) => {
       session.signal.throwIfAborted()
-      if (!(error instanceof UserError)) throw error
+      // After a broken connection the step may still be at work.
+      if (!(error instanceof UserError) || error instanceof Unreachable) throw error
       progress.note(`${describeFailure(error)}. ${advice}`)
     })
   const wasBuilder = builderOf(folder.settings) === name

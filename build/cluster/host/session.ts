@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
+import type { needRehearsal } from '../../refresh/host/rehearse.ts'
 import type { Folder } from './folder.ts'
 import type { Archives } from './pack.ts'
 import type { Releases } from './releases.ts'
@@ -16,6 +17,8 @@ export interface Session {
   releases: Releases
   /** Packs this computer's Orlop into a folder, for the builder. */
   pack(work: string): Promise<Archives>
+  /** Tries a release in a virtual machine. By default `needRehearsal`. */
+  rehearse?: typeof needRehearsal
   /** `USER@HOST`, for colleagues. */
   by: string
   /** Absent without a terminal. */

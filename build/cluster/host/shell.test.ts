@@ -3,10 +3,12 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, readFileSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { Readable } from 'node:stream'
+import { PassThrough, Readable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { useEnvironment } from '../../../test/lib/environment.ts'
+import { patience } from '../../../test/lib/pace.ts'
 import { encodeIdentity } from '../identity.ts'
 import { after, putFile, readSections, script, sectionsScript, sh } from '../script.ts'
 import { eraseScript } from '../scripts/install.ts'
@@ -78,7 +80,7 @@ t.test('text stays text, behind a greeting and a password', async t => {
 
 t.test('sudo gets a password that is typed, and a wrong one is refused', async t => {
   const { server } = await logIn(t, 'wrong')
-  await t.rejects(server(), { reason: 'sudo refuses the password' })
+  await t.rejects(server(), { reason: 'sudo refuses the password', kind: 'sudo' })
   const asked = []
   const asker = { secret: async question => asked.push(question) && 'open sesame' }
   for (const shell of [await server(asker), await server(asker)])
@@ -93,12 +95,36 @@ t.test('files arrive whole, or not at all', async t => {
   await send(shell, [{ there, here: [cargo, cargo] }], '', silent)
   const size = statSync(there).size
   await t.rejects(fetch(shell, [{ there, here, size: size + 1 }], '', silent), /has changed/)
+  await t.rejects(fetch(shell, [{ there, here, size: size - 1 }], '', silent), /has changed/)
   t.notOk(existsSync(here))
   await fetch(shell, [{ there, here, size }], '', silent)
   t.ok(readFileSync(here, 'utf8') === EVIL.repeat(100_000))
   const cut = { run: (text, options) => shell.run(text, { ...options, input: Readable.from(['half']) }) }
   await t.rejects(send(cut, [{ there, here: [cargo] }], '', silent), /arrived damaged/)
   t.equal(statSync(there).size, size)
+})
+
+t.test('a script is ended by its silence, and not by its length', async t => {
+  const shell = await (await logIn(t, 'open sesame')).server()
+  const timeoutMs = patience(700)
+  const pause = timeoutMs / 5
+  const slowly = async function* () {
+    for (let left = 8; left > 0; left--) yield await sleep(pause, '.')
+  }
+  const ticking = to => sh`for i in 1 2 3 4 5 6 7 8; do sleep ${pause / 1000}; printf . >&${to}; done`
+  const results = await Promise.all([
+    shell.run(script('printing', ticking(1)), { timeoutMs }),
+    shell.run(script('logging', ticking(2)), { timeoutMs }),
+    shell.run(script('reading', sh`wc -c`), { timeoutMs, input: slowly() }),
+    shell
+      .run(script('sudo hangs', sh`exec cat`), { timeoutMs, input: new PassThrough() })
+      .catch(error => error),
+  ])
+  t.strictSame(results.slice(0, 3), ['........', '', '8\n'])
+  t.match(results[3], {
+    reason: /^sudo hangs has run for \d+ s, and made no progress in the last [\d.]+ s$/,
+    kind: 'connection',
+  })
 })
 
 t.test('no part runs of a script that was cut off', async t => {

@@ -9,7 +9,7 @@ import { jsonOf, linesOf, script, sh } from '../script.ts'
 import { RUN } from '../scripts/builder.ts'
 import { RESTART_WITH_LOCK, requestScript, TAKE_UPDATE } from '../scripts/updates.ts'
 import type { Machine } from '../settings.ts'
-import { answering, type Surveyed } from '../survey.ts'
+import { answering, type Seen, type Surveyed } from '../survey.ts'
 import { type Offer, rolloutTarget, updateLines, windowWords } from '../update-plan.ts'
 import { commonVersion, reportedVersion, spentVersions } from '../versions.ts'
 import { type Builder, whyNotHere } from './builders.ts'
@@ -97,8 +97,8 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   }
   // The others fetch from the update server, so it restarts last.
   behind.sort((a, b) => Number(a.machine === server) - Number(b.machine === server))
-  for (const { machine, trouble } of behind)
-    if (trouble === undefined) await updateNow(session, machine, version)
+  for (const { machine, seen } of behind)
+    if (seen !== undefined) await updateNow(session, machine, seen, version)
     else session.progress.note(`${machine.name} is unreachable, and takes ${version} when it is back.`)
   print(`The machines run ${version}.`)
 }
@@ -128,7 +128,7 @@ async function releaseHere(
   server: Machine,
   { goesBack, isQuick, isLocked, skipsRehearsal }: UpdateOptions,
 ): Promise<void> {
-  const { releases, root, progress, signal } = session
+  const { releases, root, progress, signal, rehearse = needRehearsal } = session
   await releases.dropDraft()
   await pull(session, server)
   const running = answering(cluster).map(({ seen }) => seen.version)
@@ -148,7 +148,7 @@ async function releaseHere(
       whyNotHere() === undefined
     ) {
       const cast = { former, next, lock: (await releases.contentsOf(next))!.lock }
-      await needRehearsal(await releases.unlock(), cast, {
+      await rehearse(await releases.unlock(), cast, {
         root,
         cache: await Cache.open(),
         progress,
@@ -232,14 +232,14 @@ async function rollOut(
   return version
 }
 
-async function updateNow(session: Session, machine: Machine, version: string): Promise<void> {
+async function updateNow(session: Session, machine: Machine, first: Seen, version: string): Promise<void> {
   const { name } = machine
   const shell = await session.reach.machine(machine)
-  const [{ seen: before }] = (await survey(session, [machine])) as [Surveyed]
+  const [{ seen: before = first }] = (await survey(session, [machine])) as [Surveyed]
   // Within the window the machine restarts by itself, which may cut any of these scripts off.
   const take = () =>
     shell.run(TAKE_UPDATE, { timeoutMs: DOWNLOAD_MS_MAX }).catch(ifUnreachable(`NEW_VERSION=${version}\n`))
-  if (before?.version === version) return
+  if (before.version === version) return
   if (!(await shown(session, `${name}: installing ${version}`, take)).includes(`NEW_VERSION=${version}\n`))
     throw new UserError(
       `${name} has not taken ${version}`,
@@ -249,7 +249,7 @@ async function updateNow(session: Session, machine: Machine, version: string): P
   const look = async (): Promise<Look<string>> => {
     const [{ seen, trouble }] = (await survey(session, [machine])) as [Surveyed]
     if (seen === undefined) return { why: trouble }
-    if (seen.bootId !== before?.bootId)
+    if (seen.bootId !== before.bootId)
       return seen.etcd.hasMajority && !seen.lockHolders.includes(machine.machineId!)
         ? { value: seen.version }
         : { why: 'it keeps the reboot lock', isWorking: isNew(seen.bootId) }

@@ -42,6 +42,7 @@ function filesIn(text: string): Files {
 class Server {
   state = 'old'
   boots = 0
+  version = VERSION
   isDead = false
   /** It hears nobody at the mesh's port. */
   isFirewalled = false
@@ -78,7 +79,7 @@ class Server {
     const bootId = `${this.address}-${this.boots}`
     const own = {
       systemId: 'orlop',
-      version: VERSION,
+      version: this.version,
       slot: this.state === 'disk' ? 'orlop.slot=' : '',
       mounts: '',
     }
@@ -116,6 +117,17 @@ export class World {
   constructor(folder: string, count: number) {
     this.#folder = folder
     for (let at = 1; at <= count; at++) this.servers.set(`203.0.113.${at}`, new Server(`203.0.113.${at}`))
+  }
+
+  /** Returns the same servers in the same state, for another folder. */
+  copy(folder: string): World {
+    const servers = [...this.servers].map(
+      ([address, server]) => [address, Object.assign(new Server(address), structuredClone(server))] as const,
+    )
+    const world = new World(folder, 0)
+    Object.assign(world, structuredClone(this), { servers: new Map(servers) })
+    world.#ids = this.#ids
+    return world
   }
 
   /** Returns a server by its number, from 1. */
@@ -313,7 +325,8 @@ export class World {
     }))
     return {
       identity: server.files.get(IDENTITY),
-      version: VERSION,
+      bootId: `${server.address}-${server.boots}`,
+      version: server.version,
       userData: server.files.get(USER_DATA),
       mesh: { secret: server.secret, addresses: [server.address] },
       record: server.files.get('/var/lib/orlop/cluster/applied.json'),

@@ -68,7 +68,7 @@ await t.test('on three servers', { timeout: 0, skip }, async t => {
   t.comment('the home dies, and is replaced')
   const [{ home }] = JSON.parse(await on(servers[0], 'fleetctl backups --json || :')).apps
   if (home.name !== 'core-02') await ann.said('fleetctl', 'move', '--yes', 'shop', 'core-02')
-  await ann.said('fleetctl', 'backup', 'shop')
+  await ann.said('fleetctl', 'backup', '--yes', 'shop')
   await servers[1].powerOff()
   const fourth = await site.rent({ key: ann.user.publicKey })
   await eventually('the alert', async () =>

@@ -1,0 +1,168 @@
+// `orlop cluster remove` resets a machine, so each of its guards is tried through the command line.
+
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { changesIn, dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts'
+import { erasing, failing, Rig } from '../../../test/lib/servers/rig.ts'
+import { members } from '../../../test/lib/servers/world.ts'
+
+const three = await Rig.created(t, 3, '', 1)
+const homeOn = (rig, number, more = {}) => [
+  { name: 'shop', home: { id: rig.world.at(number).machineId, isUp: true }, ...more },
+]
+const wasReset = rig => [1, 2, 3].filter(number => rig.world.at(number).files.size === 0)
+const at = (pattern, act) => ({ before: step => (pattern.test(step) ? act() : undefined) })
+
+t.test('each step before the reset fails once', async t => {
+  const rig = await proveSteps(t, three, 'remove', 'remove core-03', { answer: 'remove core-03' })
+  t.strictSame([wasReset(rig), members(rig.world)], [[3], ['1']])
+})
+
+t.test('each step before the keys of a dead builder are revoked fails once', async t => {
+  const start = three.copy()
+  start.world.at(1).isDead = true
+  const rig = await proveSteps(t, start, 'remove-builder', 'remove core-01 --yes', {
+    failsOn: /^(here|core-02): (?!survey)/,
+  })
+  t.strictSame([wasReset(rig), rig.served(2).offers], [[], ['2026.101.0']])
+})
+
+t.test('the plan says what is lost', async t => {
+  const rig = three.copy()
+  rig.world.backups = { apps: [{ name: 'shop', on: { id: rig.world.at(3).machineId } }, { name: 'blog' }] }
+  t.strictSame(await dryRun(t, rig, 'remove core-03'), [
+    'core-03 is drained, shut out and reset: ALL ITS DATA IS DELETED.',
+    'etcd then has one member, and no failover. The mesh gets a new secret.',
+    'core-03 has the backups of shop. THEY ARE LOST; `orlop cluster fleetctl backups --on MACHINE` moves them first.',
+    'Delete the DNS records for 203.0.113.3 first, or visitors are sent there.',
+  ])
+})
+
+t.test('it takes --yes, or the name of the machine at a terminal', async t => {
+  await refuses(t, three, 'remove core-03', /no terminal to ask at; add --yes/)
+  await refuses(t, three, 'remove core-03 --lose-data', /no terminal to ask at/)
+  for (const answer of ['', 'yes', 'remove', 'remove core-02', 'remove core-03 not'])
+    await refuses(t, three, 'remove core-03', /^nothing was changed$/, { answer })
+  await refuses(t, three, 'remove core-0 --yes', /has no machine 'core-0'/)
+  await refuses(t, three, 'remove core-03 core-02 --yes', /wrong number of operands/)
+})
+
+t.test("an app's home stays without --lose-data, and so does a machine that may be one", async t => {
+  const rig = three.copy()
+  for (const more of [{}, { phase: 'removed' }, { home: { id: rig.world.at(3).machineId, isUp: false } }]) {
+    rig.world.apps = [{ name: 'blog' }, ...homeOn(rig, 3, more)]
+    await refuses(t, rig, 'remove core-03 --yes', /core-03 has the data of shop/)
+    await refuses(t, rig, 'remove core-03 --dry-run', /core-03 has the data of shop/)
+  }
+  rig.world.at(3).isDead = true
+  await refuses(t, rig, 'remove core-03 --yes', /core-03 has the data of shop/)
+  for (const said of ['', '{}', 'Bad gateway', '{"apps":[],"unreadable":["shop"]}'])
+    await refuses(
+      t,
+      three,
+      'remove core-03 --yes',
+      /cannot tell which apps/,
+      at(/listing the apps/, () => said),
+    )
+  rig.world.at(3).isDead = false
+  await rig.must('remove core-03 --yes --lose-data', failing(/listing the apps/))
+  t.strictSame(wasReset(rig), [3])
+})
+
+t.test('what changes while it waits for the lock is not removed', async t => {
+  let rig = three.copy()
+  const meanwhile = act => at(/holding the reboot lock/, () => void act())
+  await refuses(
+    t,
+    rig,
+    'remove core-03 --yes',
+    /has the data of shop/,
+    meanwhile(() => Object.assign(rig.world, { apps: homeOn(rig, 3) })),
+  )
+  rig = three.copy()
+  rig.world.at(3).isDead = true
+  await refuses(
+    t,
+    rig,
+    'remove core-03 --yes',
+    /answers again, and would be reset/,
+    meanwhile(() => Object.assign(rig.world.at(3), { isDead: false })),
+  )
+  rig = three.copy()
+  await refuses(
+    t,
+    rig,
+    'remove core-03 --yes',
+    /answers no more/,
+    meanwhile(() => Object.assign(rig.world.at(3), { isDead: true })),
+  )
+  rig = three.copy()
+  const colleague = three.copy()
+  colleague.edit('cluster.yml', '03:00', '02:00')
+  await colleague.must('apply --yes')
+  const applied = meanwhile(() => Object.assign(rig.world.at(1), { files: colleague.world.at(1).files }))
+  await refuses(t, rig, 'remove core-03 --yes', /has not seen that/, applied)
+  await refuses(t, rig, 'remove core-03 --dry-run', /has not seen that/)
+})
+
+t.test('it keeps the majority, and the last machine', async t => {
+  const rig = three.copy()
+  rig.world.at(2).isDead = true
+  await refuses(t, rig, 'remove core-03 --yes --lose-data', /the etcd of core-02 does not answer/)
+  rig.world.at(3).isDead = true
+  await refuses(t, rig, 'remove core-03 --yes --lose-data', /no majority/)
+  await refuses(t, rig, 'remove core-01 --yes --lose-data', /no machine answers/)
+  const small = three.copy()
+  for (const name of ['core-03', 'core-02']) await small.must(`remove ${name} --yes`)
+  await refuses(t, small, 'remove core-01 --yes --lose-data', /is the last machine/)
+})
+
+t.test("a server at the machine's address that is another one is never reset", async t => {
+  for (const [from, to] of [
+    ['0123456789abcdef', 'fedcba9876543210'],
+    ['core-03', 'core-09'],
+  ]) {
+    const rig = three.copy()
+    const { files } = rig.world.at(3)
+    files.set('/etc/orlop/cluster.json', files.get('/etc/orlop/cluster.json').replace(from, to))
+    const { steps } = await rig.must('remove core-03 --yes')
+    t.strictSame(
+      changesIn(steps).filter(step => step.startsWith('core-03')),
+      [],
+      to,
+    )
+  }
+})
+
+t.test(
+  'a builder goes only with the root key at hand, and a folder that its successor can build',
+  async t => {
+    const rig = three.copy()
+    rig.edit('cluster.yml', 'ingress', 'ingres')
+    await refuses(t, rig, 'remove core-01 --yes', /there is no extension 'ingres'/)
+    const keyless = three.copy()
+    rmSync(join(keyless.top, 'keys/development/private/root-1.key'))
+    await refuses(t, keyless, 'remove core-01 --yes', /has to be signed by/)
+  },
+)
+
+t.test('a server that was never installed leaves the folder only when the user agrees', async t => {
+  const rig = three.copy()
+  t.match((await rig.type(`add ${erasing(4)}`, failing(/loading the kernel/))).error, /it has failed/)
+  await dryRun(t, rig, 'remove core-04')
+  await refuses(t, rig, 'remove core-04', /^nothing was changed$/, { answer: 'no' })
+  t.strictSame(changesIn((await rig.must('remove core-04')).steps), [])
+  await refuses(t, rig, 'remove core-04', /has no machine/)
+})
+
+t.test('a change of members that was cut off is ended only after a question', async t => {
+  const rig = three.copy()
+  await rig.must('remove core-03 --yes')
+  t.match((await rig.type('remove core-01 --yes', failing(/promote/))).error, /it has failed/)
+  t.strictSame(members(rig.world), ['1', '2?'])
+  await dryRun(t, rig, 'remove core-01')
+  await refuses(t, rig, 'remove core-01', /no terminal to ask at/)
+  await rig.must('remove core-01 --yes')
+  t.strictSame(members(rig.world), ['2'])
+})

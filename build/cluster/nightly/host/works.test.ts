@@ -1,0 +1,61 @@
+// An error of etcd or of the update server must never look like an empty answer, by which releases would count as unused.
+
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import t from 'tap'
+import { silent } from '#lib/progress.ts'
+import { reportWith } from '../../../../test/lib/fixes.ts'
+import { worksFor } from './works.ts'
+
+/** @param answer returns the status and the body for a path */
+async function worksWith(t, answer) {
+  const requests = []
+  const server = createServer(async (request, response) => {
+    requests.push(
+      `${request.method} ${request.url} ${request.headers.authorization} ${await text(request)}`.trim(),
+    )
+    const [status, body] = answer(request.url)
+    response.writeHead(status).end(typeof body === 'string' ? body : JSON.stringify(body))
+  }).listen(0, '127.0.0.1')
+  t.teardown(() => void server.close().closeAllConnections())
+  await once(server, 'listening')
+  const url = `http://127.0.0.1:${server.address().port}`
+  const tokenFile = join(t.testdir({ token: 'Authorization: Bearer secret\n' }), 'token')
+  return { requests, works: worksFor({ id: '', server: url, etcd: url }, { progress: silent, tokenFile }) }
+}
+
+t.test('the run asks for all machines, and sets a target as a person would', async t => {
+  const rollout = { version: '1.0.1', state: 'paused' }
+  const machines = [{ version: '1.0.0' }, { version: '../x' }, { version: '1.0.1' }]
+  const { works, requests } = await worksWith(t, () => [200, { rollout, machines }])
+  t.strictSame(await works.fleet(), { rollout, running: ['1.0.0', '1.0.1'] })
+  await works.rollOut('1.0.2')
+  await works.readReport()
+  t.match(requests.pop(), /^GET \/v2\/keys\/\S+\?quorum=true /)
+  t.strictSame(requests, [
+    'GET /api/v1/groups/stable Bearer secret',
+    'GET /api/v1/machines?group=stable&limit=1000 Bearer secret',
+    'POST /api/v1/groups/stable/rollout Bearer secret {"action":"target","version":"1.0.2","why":"the nightly run"}',
+  ])
+})
+
+for (const [name, refusal] of Object.entries({
+  'an error': [401, { error: 'no token' }],
+  'a page': [403, '<html>'],
+}))
+  t.test(`${name} is no answer`, async t => {
+    let refused = ''
+    const { works } = await worksWith(t, path => (path.includes(refused) ? refusal : [200, { machines: [] }]))
+    for (refused of ['groups', 'machines']) await t.rejects(works.fleet(), /the update server refuses/)
+    refused = ''
+    await t.rejects(works.rollOut('1.0.2'), /the update server refuses/)
+    await t.rejects(works.readReport(), /etcd refuses/)
+    await t.rejects(works.writeReport(reportWith()), /etcd refuses/)
+  })
+
+t.test('only a key that etcd lacks is a first run', async t => {
+  const { works } = await worksWith(t, () => [404, { errorCode: 100 }])
+  t.equal(await works.readReport(), undefined)
+})
