@@ -70,4 +70,107 @@ export const SERVERS_LOSSES: readonly Mistake[] = [
     'history.length === 0 && cluster.every(isBlank)',
     'cluster.some(isBlank)',
   ),
+  {
+    ...mistake(
+      'remove --dry-run --yes removes',
+      'host/remove',
+      'host/remove',
+      'if (options.isDryRun) return\n  if (!options.isSure) await confirm(session, `',
+      'if (!options.isSure) await confirm(session, `',
+    ),
+    grep: '/the plan says/',
+  },
+  {
+    ...mistake(
+      'an unreadable app counts as no home',
+      'host/remove',
+      'host/remove',
+      ' || unreadable.length > 0',
+      '',
+    ),
+    grep: '/home stays/',
+  },
+  {
+    ...mistake(
+      'a machine that has come back is reset',
+      'host/remove',
+      'host/remove',
+      'if (answers !== answering(now).some(one => one.machine === machine))',
+      'if (false)',
+    ),
+    grep: '/while it waits/',
+  },
+  {
+    ...mistake('update --dry-run updates', 'host/update', 'host/update', 'if (options.isDryRun) return', ''),
+    grep: '/a dry run shows/',
+  },
+  {
+    ...mistake(
+      'the release of a machine that is away is deleted',
+      'host/update',
+      'host/update',
+      'running.length < cluster.length ? []',
+      'false ? []',
+    ),
+    grep: '/a release stays/',
+  },
+  {
+    ...mistake(
+      'a restart follows one that has lost its etcd',
+      'host/update',
+      'host/update',
+      'seen.etcd.hasMajority && ',
+      '',
+    ),
+    grep: '/stops at the first/',
+  },
+  {
+    ...mistake(
+      "a colleague's reboot lock is broken",
+      'host/machines',
+      'host/machines',
+      'one.seen.isHolding ? []',
+      'false ? []',
+    ),
+    grep: '/only holders/',
+  },
+  {
+    ...mistake(
+      'keys are revoked without the root key at hand',
+      'host/apply',
+      'host/apply',
+      'if (replacesKeys) await session.releases.needRootKey()',
+      'if (replacesKeys) await 0',
+    ),
+    grep: '/keys that are needed/',
+  },
+  {
+    ...mistake(
+      'the nightly run overrules a pause',
+      'nightly/host/night',
+      'nightly/host/night',
+      'const now = await this.#works.fleet()',
+      'const now = fleet',
+    ),
+    grep: '/a pause holds/',
+  },
+  {
+    ...mistake(
+      'an offered release is deleted as a draft',
+      'nightly/host/night',
+      'host/releases',
+      ' && !(await this.offered()).includes(draft)',
+      '',
+    ),
+    grep: '/a mark that/',
+  },
+  {
+    name: 'orlop: a dry run runs',
+    test: 'build/cli/host/plan.test.ts',
+    grep: '/a dry run prints/',
+    edits: edits('build/cli/host/plan.ts', [
+      "parsed.set('dry-run')",
+      "parsed.set('dry-run') && !(parsed.set('yes') && command.name === 'destroy')",
+    ]),
+  },
 ]

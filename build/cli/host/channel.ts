@@ -99,11 +99,10 @@ export const channelCommand: Command = {
   ],
   async plan(parsed, context) {
     const { name, edit, isEdited } = readEdit(parsed)
-    if (parsed.set('show')) return { lines: [], asks: false }
+    // The daily signing changes no offer. cron mails whatever it prints on stderr, so it shows no plan unasked.
+    if (parsed.set('show') || (!isEdited && !parsed.set('dry-run'))) return { lines: [], asks: false }
     const place = placeName(parsed, context)
     const signing = `This signs ${name === undefined ? 'all channels' : `channel ${name}`} in ${place} for ${edit.days} days.`
-    // A timer signs each day, and goes on past a channel that is in trouble. A preview must not stop that.
-    if (!isEdited && !parsed.set('dry-run')) return { lines: [signing], asks: false }
     const publisher = await readPublisher(parsed, context)
     if (publisher === undefined) return { lines: [newKeysLine(parsed), signing], asks: isEdited }
     const lines: string[] = []

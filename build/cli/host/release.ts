@@ -24,7 +24,7 @@ import {
 import { checkNewest, makeRelease, planRelease } from '../../release/host/release.ts'
 import { Survey } from '../../release/host/survey.ts'
 import { TRIALS_KEPT, unusedTrials } from '../../release/host/trials.ts'
-import { NOTES_BYTES_MAX } from '../../release/notes.ts'
+import { checkNotes, NOTES_BYTES_MAX } from '../../release/notes.ts'
 import { trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
 import { readVariant } from '../../variants/host/read.ts'
@@ -48,6 +48,8 @@ import {
 import { checkNotBelow, type Refreshed, refresh } from './refresh.ts'
 
 const INDEX_MAX = 1_000_000
+/** The plan and the run share the notes, since their file may be a pipe. */
+const notesRead = new WeakMap<Arguments, Promise<string | undefined>>()
 
 export const releaseCommand: Command = {
   name: 'release',
@@ -166,6 +168,7 @@ function checkUsage(parsed: Arguments): void {
 
 async function plan(parsed: Arguments, context: CliContext): Promise<Plan> {
   checkUsage(parsed)
+  checkNotes((await notesOf(parsed, context)) ?? '')
   const offer = offerOf(parsed)
   const publisher = await readPublisher(parsed, context)
   const [given, isRefresh] = [parsed.text('version'), parsed.set('refresh')]
@@ -199,7 +202,6 @@ async function checkAhead(
   parsed: Arguments,
   context: CliContext,
 ): Promise<void> {
-  await notesOf(parsed, context)
   const known = [...(await readRecipes(context.root)).keys()]
   for (const name of await extensionsFor(parsed, context.root))
     if (!known.includes(name)) throw new UserError(`there is no extension ${name}`, suggest(name, known))
@@ -289,7 +291,12 @@ async function offerRelease(
     )
 }
 
-async function notesOf(parsed: Arguments, { progress }: CliContext): Promise<string | undefined> {
+function notesOf(parsed: Arguments, context: CliContext): Promise<string | undefined> {
+  if (!notesRead.has(parsed)) notesRead.set(parsed, readNotes(parsed, context))
+  return notesRead.get(parsed)!
+}
+
+async function readNotes(parsed: Arguments, { progress }: CliContext): Promise<string | undefined> {
   const [text, file] = [parsed.text('notes'), parsed.text('notes-file')]
   if (file !== undefined && text !== undefined)
     throw new UsageError('release: --notes cannot be used with --notes-file', 'give one of them')

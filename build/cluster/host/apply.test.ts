@@ -160,3 +160,17 @@ t.test('a machine that fails keeps the next one as it is', async t => {
   t.match(silent.error, /core-01 lets you in no more/)
   t.notMatch(applied(silent).join(), 'core-02')
 })
+
+t.test('the plan names a change of the builder or of etcd, and those wait for a majority', async t => {
+  const rig = edited('cluster.yml', 'update-server: core-01', 'update-server: core-02')
+  t.match(
+    (await dryRun(t, rig, 'apply')).join('\n'),
+    /core-01 builds no more.\ncore-02 builds the updates.*\nThe keys/,
+  )
+  const stopped = two.copy()
+  stopped.world.at(2).isEtcdRunning = false
+  t.strictSame(await dryRun(t, stopped, 'apply'), ['etcd gets the right members.'])
+  const split = withBob()
+  split.world.at(1).isEtcdRunning = false
+  t.notMatch((await split.must('apply --yes')).steps.join(), /etcd|builder/)
+})

@@ -1,8 +1,9 @@
 // `orlop cluster create` and `add` erase servers, so each of their guards is tried through the command line.
 
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { UserError } from '#lib/errors.ts'
 import { dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts'
 import { printed } from '../../../test/lib/servers/reports.ts'
 import { erasing, failing, Rig } from '../../../test/lib/servers/rig.ts'
@@ -11,6 +12,7 @@ import { erased, members } from '../../../test/lib/servers/world.ts'
 const fresh = await Rig.open(t, 3)
 const one = fresh.copy()
 await one.must(`create ${erasing(1)}`)
+const BUSY = { busy: 'stopping' }
 const SERVERS = 'root@203.0.113.1 root@203.0.113.2'
 
 t.test('each step before a disk is erased fails once', async t => {
@@ -190,5 +192,51 @@ t.test(
     const before = step => (step === 'core-03: waiting for its services' ? 'mesh.service' : undefined)
     t.match((await unready.type(add, { before })).error, /core-03: mesh.service is not ready/)
     t.strictSame(members(unready.world), ['1'])
+  },
+)
+
+t.test("add leaves the user's files as they are", async t => {
+  const rig = one.copy()
+  rig.edit('authorized_keys', /^/, '# The team.\n')
+  const read = () => readFileSync(join(rig.top, 'cluster/authorized_keys'), 'utf8')
+  const before = read()
+  await rig.must(`add ${erasing(2)}`)
+  t.equal(read(), before)
+})
+
+t.test('the way back is armed as asked, and is put off while a server waits in memory', async t => {
+  const rig = fresh.copy()
+  const timers = t.capture(globalThis, 'setInterval', () => undefined)
+  const before = step => {
+    if (!step.endsWith('checking the installation')) return undefined
+    const [putOff, periodMs] = timers()[0].args
+    t.equal(periodMs, 120_000)
+    putOff()
+    throw new UserError('it has failed')
+  }
+  const { steps } = await rig.type(`create ${erasing(1)} --way-back 8`, { before })
+  t.match(steps.join(), 'postponing the return')
+  t.match([...rig.world.at(1).files.values()].join(), /OnActiveSec=8min/)
+  const again = await rig.type(`create ${erasing(1)}`, failing(/sending install/))
+  t.match(
+    again.steps.join(),
+    /look,.*postponing the return.*sending install/,
+    'also when the command is typed again',
+  )
+})
+
+t.test(
+  'a server that is still installing is waited for, and one without a machine id is not recorded',
+  async t => {
+    const rig = fresh.copy()
+    let looks = 0
+    const before = step => {
+      if (step.endsWith(': look')) rig.world.at(1).reports = ++looks < 30 ? BUSY : {}
+      else if (looks < 30) throw new UserError(`${step} has come too early`)
+    }
+    await rig.must(`create ${erasing(1)}`, { before })
+    const blank = fresh.copy()
+    Object.defineProperty(blank.world.at(1), 'machineId', { value: '' })
+    t.match((await blank.type(`create ${erasing(1)}`)).error, /core-01 has no machine id/)
   },
 )

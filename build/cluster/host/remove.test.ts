@@ -166,3 +166,11 @@ t.test('a change of members that was cut off is ended only after a question', as
   await rig.must('remove core-01 --yes')
   t.strictSame(members(rig.world), ['2'])
 })
+
+t.test('a dead update server does not keep another machine from going', async t => {
+  const rig = three.copy()
+  await rig.must(`add ${erasing(4)}`)
+  rig.world.at(1).isDead = true
+  await rig.must('remove core-04 --yes')
+  t.strictSame([wasReset(rig), rig.world.at(4).files.size, members(rig.world)], [[], 0, ['1', '2', '3']])
+})

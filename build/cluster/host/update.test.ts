@@ -255,3 +255,37 @@ t.test('it needs the update server, the keys and the reboot lock', async t => {
     ['core-01 has let go of the reboot lock; type the command again', []],
   )
 })
+
+t.test(
+  'a new release is above what any machine runs, and one that is offered is not rehearsed again',
+  async t => {
+    const rig = here.copy()
+    rig.world.at(2).version = release(7)
+    await rig.must('update')
+    t.equal(rig.updates.rollout.version, release(8))
+    await rig.must('update', failing(/rehearse/))
+  },
+)
+
+t.test('--locked and --quick reach the build', async t => {
+  const rig = first.copy()
+  const jobs = []
+  const { builder } = rig.debian
+  rig.debian.builder = job => jobs.push([job.packages.isLocked, job.isQuick]) && builder(job)
+  for (const flag of ['--locked', '--quick']) await rig.must(`update ${flag}`)
+  t.strictSame(jobs, [
+    [true, false],
+    [false, true],
+  ])
+})
+
+t.test(
+  'a file that the server lists is fetched only into the folder of releases, and only with its release',
+  async t => {
+    const rig = first.copy()
+    const files = rig.updates.folders['203.0.113.1']
+    for (const path of ['../cluster/authorized_keys', `release/amd64/${release(5)}/root.img`])
+      files.set(path, Buffer.from('x'))
+    t.notMatch((await rig.must('update')).steps.join(), 'fetching')
+  },
+)

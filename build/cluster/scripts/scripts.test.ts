@@ -2,7 +2,9 @@
 // machine runs. test/vm/servers gives them to one.
 
 import t from 'tap'
+import { silent } from '#lib/progress.ts'
 import { expectedText } from '../../../test/lib/expected.ts'
+import { copyOwnRoot, push } from '../host/mirror.ts'
 import { SURVEY } from '../survey.ts'
 import { applyScript, confirmScript } from './apply.ts'
 import { DISMISS, equipScript, FORGET_REPORT, RUN, reportScript, STOP } from './builder.ts'
@@ -59,6 +61,14 @@ t.test('the scripts that can destroy something are the expected ones', async t =
       RESTART_WITH_LOCK,
     ],
   ]
+  const path = t.testdir({ release: { amd64: { '1.0.0': { 'root.img': 'system' } } } })
+  const run = async script => {
+    scripts.push(script)
+    return ''
+  }
+  const session = { releases: { path }, reach: { machine: async () => ({ run }) }, progress: silent }
+  await copyOwnRoot(session, machine, '1.0.0')
+  await push(session, machine, ['0.9.0'])
   const text = scripts.map(({ name, text }) => `#### ${name}\n${text}`).join('\n')
   t.equal(text, expectedText('cluster/scripts.txt', text))
 })

@@ -1,12 +1,13 @@
 // The guards of a nightly run before it signs, offers, rolls out or deletes. The releases, keys and channel are real.
 
-import { cpSync, existsSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'
 import { silent } from '#lib/progress.ts'
 import { expectedText } from '../../../../test/lib/expected.ts'
 import { Builder, openPlace } from '../../../../test/lib/servers/builder.ts'
+import { changesFolder } from '../../../release/changes.ts'
 import { Passphrases } from '../../../release/host/passphrase.ts'
 import { DAY_MS } from '../../../release/time.ts'
 import { Releases } from '../../host/releases.ts'
@@ -260,4 +261,32 @@ t.test('a release that no channel has offered does not get in by a renewal', asy
   await one.releases.make(one.debian.builder, { isQuick: true })
   await one.releases.renew()
   t.strictSame(await one.state(), [OLD, OLD, []])
+})
+
+t.test('the rehearsal starts from the release that the machines have gone back to', async t => {
+  const one = builder({ fleet: { running: [release(2)], rollout: { version: release(2), isBack: true } } })
+  await one.night()
+  t.match(one.cast, { former: release(2), next: NEXT })
+})
+
+t.test('a lost release is followed by a higher one, though nothing else has changed', async t => {
+  const one = builder()
+  await one.night()
+  one.debian.uploads.pop()
+  rmSync(join(one.path, 'release/amd64', NEXT), { recursive: true })
+  await one.night()
+  t.strictSame(one.targets, [NEXT, release(5)])
+})
+
+t.test("the channel's newest edits stay on record, and no disc is made of another system", async t => {
+  const one = builder()
+  const edits = () => readdirSync(join(one.path, changesFolder(), 'stable'))
+  const before = edits()
+  await one.releases.forgetChanges()
+  t.strictSame([edits(), before.length], [before, OLD.length])
+  writeFileSync(join(one.path, 'install', release(3), 'system'), 'another')
+  await t.rejects(
+    one.releases.makeDisc(one.debian.builder, { version: release(3) }, join(one.path, 'disc')),
+    /builds another system/,
+  )
 })
