@@ -172,5 +172,5 @@ t.test('the plan names a change of the builder or of etcd, and those wait for a 
   t.strictSame(await dryRun(t, stopped, 'apply'), ['etcd gets the right members.'])
   const split = withBob()
   split.world.at(1).isEtcdRunning = false
-  t.notMatch((await split.must('apply --yes')).steps.join(), /etcd|builder/)
+  t.notMatch((await split.must('apply --yes')).steps.join(), /etcd|builder|update server/)
 })

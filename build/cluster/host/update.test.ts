@@ -289,3 +289,10 @@ t.test(
     t.notMatch((await rig.must('update')).steps.join(), 'fetching')
   },
 )
+
+t.test("an update server that has lost its releases gets this computer's again", async t => {
+  const rig = here.copy()
+  rig.updates.folders['203.0.113.1'].clear()
+  await rig.must('update --back')
+  t.strictSame(rig.served(1), here.served(1))
+})

@@ -63,11 +63,13 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
   // A roll-back builds nothing, and must not wait for a mended folder.
   if (!options.goesBack) refuse(await buildMistakes(folder, folder.settings))
-  const offer = await readOffer(session, server).catch((error: unknown) => {
+  const told = await readOffer(session, server).catch((error: unknown) => {
     // A command that was cut off may have left the update server without its token, which it gets below.
     if (!(error instanceof UserError) || error instanceof Unreachable) throw error
     return undefined
   })
+  // A server that has lost its releases gets this computer's below.
+  const offer = isHere && told?.versions.length === 0 ? undefined : told
   const orlop = options.goesBack ? [] : [await orlopLine(session, cluster)]
   for (const line of [...updateLines(folder.settings, cluster, offer, options), ...orlop]) print(line)
   if (!isHere && !options.goesBack) for (const line of await builderLines(session, cluster)) print(line)
