@@ -30,7 +30,10 @@ export interface Entry {
 }
 
 /** `CopyError` says in one line why a copy cannot go on. */
-export class CopyError extends Error {}
+export class CopyError extends Error {
+  /** `refused`: the server has answered, and does not allow the request. `other API`: it lacks this one. */
+  kind: 'refused' | 'other API' | undefined
+}
 
 /** `nameOf` returns the name of a key that is given as text or bytes. */
 export function nameOf(key: string | Uint8Array): Name {

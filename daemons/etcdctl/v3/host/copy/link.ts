@@ -19,9 +19,9 @@ export interface Link {
 export const REQUESTS_MAX = 16
 
 /** `failureAt` words a failure of one side. */
-export function failureAt({ flag, endpoints }: Link, text: string): CopyError {
+export function failureAt({ flag, endpoints }: Link, text: string, kind?: CopyError['kind']): CopyError {
   const side = flag === 'from' ? 'source' : 'destination'
-  return new CopyError(hideLogins(`the ${side} ${endpoints.join(',')} ${text}`))
+  return Object.assign(new CopyError(hideLogins(`the ${side} ${endpoints.join(',')} ${text}`)), { kind })
 }
 
 /** `loginAdvice` is for a side that has refused the user. */

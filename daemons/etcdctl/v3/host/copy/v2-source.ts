@@ -83,10 +83,10 @@ export class V2Source implements Source {
   protected explain(error: unknown): CopyError {
     const { link } = this
     if (hasCode(error, ErrorCode.unauthorized))
-      return failureAt(link, `refuses (${error.summary}); ${loginAdvice(link)}`)
-    if (error instanceof EtcdError) return failureAt(link, `refuses (${error.message})`)
+      return failureAt(link, `refuses (${error.summary}); ${loginAdvice(link)}`, 'refused')
+    if (error instanceof EtcdError) return failureAt(link, `refuses (${error.message})`, 'refused')
     if (error instanceof ProtocolError)
-      return failureAt(link, `does not speak v2; check the URL, or give --${link.flag}-api 3`)
+      return failureAt(link, `does not speak v2; check the URL, or give --${link.flag}-api 3`, 'other API')
     const why = (error instanceof ClusterError ? error.errors : [error]).map(messageOf).join(', ')
     return failureAt(link, `does not answer (${why}); ${reachAdvice(link)}`)
   }

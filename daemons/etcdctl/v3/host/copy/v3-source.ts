@@ -124,10 +124,14 @@ function explain(link: Link, error: CallError): CopyError {
       "has reached its quota; raise --quota-backend-bytes, and run 'etcdctl alarm disarm'",
     )
   if ([ERRORS.authFailed, ERRORS.userEmpty, ERRORS.permissionDenied].some(status => isError(error, status)))
-    return failureAt(link, `refuses (${error.message}); ${loginAdvice(link)}`)
+    return failureAt(link, `refuses (${error.message}); ${loginAdvice(link)}`, 'refused')
   if (last.reach === 'foreign')
-    return failureAt(link, `does not speak v3 (${last.message}); check the URL, or give --${link.flag}-api 2`)
+    return failureAt(
+      link,
+      `does not speak v3 (${last.message}); check the URL, or give --${link.flag}-api 2`,
+      'other API',
+    )
   if (error.code === CODE.unavailable || error.code === CODE.deadlineExceeded)
     return failureAt(link, `does not answer (${last.message}); ${reachAdvice(link)}`)
-  return failureAt(link, `refuses (${error.message})`)
+  return failureAt(link, `refuses (${error.message})`, 'refused')
 }
