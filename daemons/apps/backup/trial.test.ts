@@ -3,7 +3,7 @@ import { after, bind, fileSource, revisionOf, volume } from '../../../test/lib/a
 import { isUsersKey } from './keys.ts'
 import { isTriable, trialOf } from './trial.ts'
 
-const DATA = ['volume shop_db', '/var/lib/apps/shop/project/up']
+const DATA = ['volume shop_db', '/var/lib/apps/shop/project/up', '/etc/ntfy']
 const sources = { '/projects/shop/db.conf': fileSource('x'), '/projects/shop/up': { kind: 'missing' } }
 const db = (more = {}, ...mounts) =>
   revisionOf({ db: { volumes: [volume('db', '/data'), ...mounts], ...more }, other: {} }, { sources })
@@ -16,6 +16,8 @@ t.test("a restore's test reaches neither the network nor the app's real data", a
     bind('./up', '/up'),
     bind('./db.conf', '/etc/db.conf'),
     volume('skipped', '/cache'),
+    bind('/etc/ntfy', '/etc/ntfy'),
+    { ...bind('/etc/localtime', '/etc/localtime'), read_only: true },
   )
   const { HostConfig, Labels, NetworkingConfig } = trialOf('shop', service, {
     folder: '/scratch',
@@ -33,6 +35,7 @@ t.test("a restore's test reaches neither the network nor the app's real data", a
       'bind /scratch/paths/var/lib/apps/shop/project/up /up',
       'volume undefined /cache',
       'bind /scratch/run/apps/shop/files/db.r1/0 /etc/db.conf',
+      'bind /scratch/paths/etc/ntfy /etc/ntfy',
     ],
   )
 })

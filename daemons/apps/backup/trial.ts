@@ -66,7 +66,7 @@ export function trialOf(
   const {
     PortBindings: _bindings,
     Dns: _dns,
-    Binds: _binds,
+    Binds = [],
     Mounts,
     ...host
   } = HostConfig as Record<string, unknown>
@@ -81,7 +81,12 @@ export function trialOf(
     const below = VolumeOptions?.Subpath ? `/${VolumeOptions.Subpath}` : ''
     return [{ Type: 'bind', Source: `${folder}/${placeOf(key)}${below}`, Target, ReadOnly }]
   }
-  const mounts = (Mounts as Mount[]).flatMap(redirect)
+  // Data below /etc is among these.
+  const binds = (Binds as string[]).map((text): Mount => {
+    const [Source = '', Target = '', options = ''] = text.split(':')
+    return { Type: 'bind', Source, Target, ReadOnly: options.split(',').includes('ro') }
+  })
+  const mounts = [...(Mounts as Mount[]), ...binds].flatMap(redirect)
   const alone = {
     NetworkMode: 'none',
     LogConfig: { Type: 'none' },

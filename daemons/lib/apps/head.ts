@@ -75,6 +75,8 @@ export interface Transfer {
   point?: string
   /** For a restore: the `done` of its point. */
   done?: string[]
+  /** For a restore: files that are damaged in every place are left out. */
+  allowsDamage?: boolean
 }
 
 export interface DataMount {

@@ -1,4 +1,13 @@
-import { findPoint, nameOf, newestFirst, type Stored } from '#lib/apps/backup/points.ts'
+import { hasDrilled } from '#lib/apps/backup/drill.ts'
+import {
+  distinct,
+  findPoint,
+  nameOf,
+  newestFirst,
+  type Stored,
+  shortName,
+  timeText,
+} from '#lib/apps/backup/points.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
@@ -7,10 +16,17 @@ import { reasonOf } from './work.ts'
 
 export const OFFSITE = 'off-site'
 
-/** `Found` is a whole point, in the nearest of the places that have it. */
+/** `Found` is a whole point, in the nearest of the places that have it sound. It `isDamaged` if there is none. */
 export interface Found extends Stored {
   repository: Repository
   places: string[]
+  /** Those of them where it is damaged. */
+  damaged?: string[]
+}
+
+export interface Source {
+  name: string
+  repository: Repository
 }
 
 export interface Catalogue {
@@ -23,7 +39,7 @@ export interface Catalogue {
 /**
  * `catalogueOf` lists an app's points: on this machine, on the others, and off-site.
  *
- * @param wanted the full name of a point; the search ends at the first place that has it
+ * @param wanted the full name of a point; the search ends at the first place that has it sound
  */
 export async function catalogueOf(
   context: Context,
@@ -32,16 +48,7 @@ export async function catalogueOf(
   sites: readonly Site[],
   wanted?: string,
 ): Promise<Catalogue> {
-  const { machine, records } = context
-  const { offsite } = records.get('settings') ?? {}
-  const holders = sites.filter(({ state, repositories }) => state === 'ready' && repositories.includes(app))
-  const sources = [
-    ...holders.flatMap(({ id, name }) => (id === machine.id ? [{ name, repository: places.own(app) }] : [])),
-    ...holders.flatMap(site =>
-      site.id === machine.id ? [] : [{ name: site.name, repository: places.on(site, app) }],
-    ),
-    ...(offsite ? [{ name: OFFSITE, repository: await places.offsite(offsite, app) }] : []),
-  ]
+  const { records } = context
   const { on, isDirect } = records.get(`home.${app}`) ?? {}
   const isAway =
     on !== undefined && !isDirect && !sites.some(({ id, state }) => id === on.id && state === 'ready')
@@ -49,15 +56,52 @@ export async function catalogueOf(
     new Map<string, Found>(),
     isAway ? [`its backup machine ${on.name} is unreachable`] : [],
   ]
-  for (const { name, repository } of sources) {
-    if (wanted !== undefined && found.has(wanted)) break
+  const isDrilled = hasDrilled(records.get('settings'), app)
+  for (const { name, repository } of await sourcesOf(context, places, app, sites)) {
+    if (wanted !== undefined && found.has(wanted) && !found.get(wanted)!.isDamaged && !isDrilled) break
     const points = await repository.wholePoints().catch(error => void notes.push(reasonOf(error, context)))
-    for (const point of points ?? []) {
-      if (!found.has(nameOf(point))) found.set(nameOf(point), { ...point, repository, places: [] })
-      found.get(nameOf(point))!.places.push(name)
+    for (const point of distinct(points ?? [])) {
+      const known = found.get(nameOf(point))
+      // The real cluster may have given its point the name of one of a drill. Then the real one is meant.
+      const nearer = isDrilled && known?.tree !== point.tree ? undefined : known
+      const damaged = [...(nearer?.damaged ?? []), ...(point.isDamaged ? [name] : [])]
+      found.set(nameOf(point), {
+        ...(nearer !== undefined && (!nearer.isDamaged || point.isDamaged)
+          ? nearer
+          : { ...point, repository }),
+        places: [...(nearer?.places ?? []), name],
+        ...(damaged.length > 0 && { damaged }),
+      })
     }
   }
   return { points: [...found.values()].sort(newestFirst), notes }
+}
+
+/** `sourcesOf` returns the places that may have points of an app, the nearest first. */
+export async function sourcesOf(
+  { machine, records }: Context,
+  places: Places,
+  app: string,
+  sites: readonly Site[],
+): Promise<Source[]> {
+  const { offsite } = records.get('settings') ?? {}
+  const holders = sites.filter(({ state, repositories }) => state === 'ready' && repositories.includes(app))
+  return [
+    ...holders.flatMap(({ id, name }) => (id === machine.id ? [{ name, repository: places.own(app) }] : [])),
+    ...holders.flatMap(site =>
+      site.id === machine.id ? [] : [{ name: site.name, repository: places.on(site, app) }],
+    ),
+    ...(offsite ? [{ name: OFFSITE, repository: await places.offsite(offsite, app) }] : []),
+  ]
+}
+
+/** `olderThan` offers the next older point that is not known to be damaged, if there is one. */
+export function olderThan({ points }: { points: readonly Stored[] }, app: string, point: Stored): string[] {
+  const older = points.find(one => newestFirst(one, point) > 0 && !one.isDamaged)
+  if (older === undefined) return []
+  return [
+    `fleetctl restore ${app} ${shortName(older, points)} restores the point of ${timeText(older.at, Date.now())}`,
+  ]
 }
 
 /** `pointIn` takes a point's name, or `''` for the newest. @throws UserError */

@@ -11,10 +11,10 @@ import {
 } from '#lib/apps/backup/manifest.ts'
 import { bare, type Stored, tagsOf } from '#lib/apps/backup/points.ts'
 import { type ClusterRecord, NO_CLUSTER, writableOffsite } from '#lib/apps/backup/records.ts'
-import { surplus } from '#lib/apps/backup/retention.ts'
 import { spareBytes } from '#lib/apps/backup/schedule.ts'
-import { policyOf, type Settings } from '#lib/apps/backup/settings.ts'
+import type { Settings } from '#lib/apps/backup/settings.ts'
 import { CLUSTER_MINUTES, defined } from '#lib/apps/backup/status.ts'
+import { appPathsOf } from '#lib/apps/mounted.ts'
 import { APPS_UNIT, homeUnit, instanceOf } from '#lib/apps/names.ts'
 import { runningOf } from '#lib/apps/plan/plan.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
@@ -27,12 +27,13 @@ import { allApps } from '../../api/host/apps.ts'
 import { FleetApi } from '../../fleet/host/api.ts'
 import { Lease } from '../../leader/lease.ts'
 import { TRAVELLING } from '../keys.ts'
-import { checkAndRepair } from '../restic/host/check.ts'
 import type { Repository } from '../restic/host/repository.ts'
+import { checkAll } from './checks.ts'
 import type { Context } from './context.ts'
 import { saveImages } from './images.ts'
 import { DAY_MINUTES } from './keeper.ts'
 import { BACKUPS_FOLDER, CLUSTER, type Places } from './places.ts'
+import { Remover } from './remover.ts'
 import type { Shelf } from './shelf.ts'
 import { problemOf, reasonOf, runWorker } from './work.ts'
 
@@ -47,12 +48,14 @@ export class ClusterPoints {
   readonly #context: Context
   readonly #places: Places
   readonly #shelf: Shelf
+  readonly #remover: Remover
   #failed = { at: Number.NEGATIVE_INFINITY, content: '' }
 
-  constructor(context: Context, places: Places, shelf: Shelf) {
+  constructor(context: Context, places: Places, shelf: Shelf, remover = new Remover(context, shelf)) {
     this.#context = context
     this.#places = places
     this.#shelf = shelf
+    this.#remover = remover
     this.lease = new Lease('backup', { ...context, clock, machineId: context.machine.id })
   }
 
@@ -170,7 +173,7 @@ export class ClusterPoints {
     }
     const entries = apps.map(app => {
       const revision = runningOf(app)
-      const hasData = revision === undefined || revision.data.length > 0
+      const hasData = revision === undefined || revision.data.length + appPathsOf(revision).length > 0
       const where = { name: app.name, hasData, ...(app.head.home && { home: app.head.home.name }) }
       return app.head.phase.startsWith('remov')
         ? { ...where, isUndeployed: true }
@@ -191,7 +194,7 @@ export class ClusterPoints {
 
   /** `#spread` copies the newest point off-site and to a second machine, and looks after all three once a day. */
   async #spread(): Promise<void> {
-    const { machine, records, minuteMs } = this.#context
+    const { machine, minuteMs } = this.#context
     const own = this.#places.own(CLUSTER)
     const newest = ((await own.wholePoints()) ?? []).slice(0, 1)
     const repositories = [own, ...(await this.#sendOffsite(own, newest))]
@@ -211,22 +214,21 @@ export class ClusterPoints {
     const dayMs = DAY_MINUTES * minuteMs
     if (Math.abs(Date.now() - this.#record().tidiedAt) < dayMs) return
     await this.#note({ tidiedAt: Date.now() })
-    const findings: string[] = []
-    for (const repository of repositories) {
-      await repository.forget(surplus(await repository.points(), policyOf(records.get('settings'), '').keep))
-      const finding = await checkAndRepair(
-        repository,
-        Math.floor(Date.now() / dayMs),
-        `${this.#context.root}${BACKUPS_FOLDER}`,
-      )
-      if (finding !== undefined) findings.push(finding)
+    const order = {
+      name: CLUSTER,
+      repositories,
+      others: async () => [],
+      scope: Math.floor(Date.now() / dayMs),
     }
-    const damage = findings.length > 0 && {
-      ...problemOf(this.#record().damage, findings.join('. ')),
-      after: 0,
-      at: Date.now(),
-    }
-    await this.#note(damage ? { damage, content: '' } : { damage: undefined })
+    const { damage: old, pruneProblem } = this.#record()
+    const damage = await checkAll(this.#context, this.#remover, { ...order, old, newest: () => 0 })
+    const reasons = await this.#remover.expire(CLUSTER, repositories)
+    await this.#note({
+      damage,
+      pruneProblem: reasons.length === 0 ? undefined : problemOf(pruneProblem, reasons.join('; ')),
+      // A new point stores again what a repair has taken out.
+      ...(damage?.after === 0 && { content: '' }),
+    })
   }
 
   /** `#sendOffsite` returns the repository if it has got the point. */

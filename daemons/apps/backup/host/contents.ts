@@ -2,6 +2,7 @@ import { outermost } from '#lib/apps/archive/manifest.ts'
 import { uncovered } from '#lib/apps/backup/plan.ts'
 import { keyOf } from '#lib/apps/revision.ts'
 import { overlaps } from '#lib/apps/translate/paths.ts'
+import { isAppPath } from '#lib/apps/translate/system.ts'
 import { UserError } from '#lib/errors.ts'
 import type { AppData } from '../../data/host/data.ts'
 import { mountPointOf } from '../../data/host/disk.ts'
@@ -50,4 +51,13 @@ export async function contentsOf(
     }
   }
   return contents
+}
+
+/** `sharedPaths` returns a manifest's `shared`. Another app's damaged ledger must not cost this one its point. */
+export function sharedPaths(
+  { neighbours }: AppData,
+  app: string,
+  keys: readonly string[],
+): Promise<string[]> {
+  return neighbours.sharedOf(app, keys.filter(isAppPath)).catch(() => [])
 }

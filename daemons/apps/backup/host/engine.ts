@@ -8,6 +8,7 @@ import type { Context } from './context.ts'
 import { Jobs } from './jobs.ts'
 import { Keeper } from './keeper.ts'
 import { Maker } from './maker.ts'
+import { OldData } from './old-data.ts'
 import { Places } from './places.ts'
 import { clientRoutes } from './routes.ts'
 import { Scratch } from './scratch.ts'
@@ -17,31 +18,48 @@ import { Tester } from './tester.ts'
 import { Transfers } from './transfers.ts'
 import { repeat } from './work.ts'
 
-/** `openEngine` puts the parts of backups together. `run` does their work until the daemon ends. */
-export function openEngine(context: Context): { routes: Route[]; run(): Promise<void> } {
+/** The parts that touch disks and other machines. A simulation has its own. */
+interface Edges {
+  places?: Places
+  shelf?: Shelf
+  replacement?: Replacement
+}
+
+interface OpenEngine {
+  routes: Route[]
+  /** The timed work. `run` repeats each until the daemon ends. */
+  looks: Record<string, () => Promise<void>>
+  run(): Promise<void>
+}
+
+/** `openEngine` puts the parts of backups together. */
+export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
+  const { places = new Places(context), shelf = new Shelf(context, places) } = edges
   const { store, records, machine, docker, tools, signal } = context
-  const places = new Places(context)
-  const shelf = new Shelf(context, places)
   const [maker, keeper] = [new Maker(context, places, new Jobs(context)), new Keeper(context, places, shelf)]
-  const [scratch, cluster] = [new Scratch(context, shelf), new ClusterPoints(context, places, shelf)]
-  const runs = async (app: string): Promise<boolean> => {
-    const services = [...(store.apps()?.get(app)?.revisions.values() ?? [])].flatMap(one => one.services)
-    return (
-      (
-        await writersOf(
-          docker,
-          app,
-          services.flatMap(one => (one.isAtHome ? one.name : [])),
-        )
-      ).length > 0
-    )
-  }
-  const replacement = new Replacement({ ...context, volumes: docker, runs })
+  const [scratch, cluster] = [
+    new Scratch(context, shelf),
+    new ClusterPoints(context, places, shelf, keeper.remover),
+  ]
+  const runs = (app: string): Promise<boolean> => runsHere(context, app)
+  const { replacement = new Replacement({ ...context, volumes: docker, runs }) } = edges
   const [tester, transfers] = [
     new Tester(context, keeper, scratch),
     new Transfers(context, places, maker, replacement),
   ]
-  const engine: Engine = { context, places, shelf, maker, keeper, scratch, tester, transfers, replacement }
+  const oldData = new OldData(context, places, replacement)
+  const engine: Engine = {
+    context,
+    places,
+    shelf,
+    maker,
+    keeper,
+    scratch,
+    tester,
+    transfers,
+    replacement,
+    oldData,
+  }
 
   const isOwn = (name: string): boolean => {
     const [kind, app = ''] = name.split('.')
@@ -50,12 +68,7 @@ export function openEngine(context: Context): { routes: Route[]; run(): Promise<
   }
   const tend = async (): Promise<void> => {
     if (store.apps() !== undefined) await records.flush(isOwn)
-    for (const app of await replacement.apps())
-      await replacement.tend(
-        app,
-        () => store.apps()?.get(app)?.head,
-        records.get(`home.${app}`)?.last?.generation ?? -1,
-      )
+    await oldData.tend()
   }
   const holdLease = async (): Promise<void> => {
     while (!signal.aborted) {
@@ -63,16 +76,26 @@ export function openEngine(context: Context): { routes: Route[]; run(): Promise<
       await clock.sleep(isAble ? await cluster.lease.tend(signal) : context.minuteMs / 12, signal)
     }
   }
-  // The extension may be removed while the daemon runs.
-  const looks = [
+  const looks = {
+    verify: () => oldData.verify(),
     tend,
-    () => maker.look(),
-    () => keeper.look(),
-    () => tester.look(),
-    () => cluster.look(),
-  ].map(look => async () => ((await isThere(tools.marker)) ? await look() : undefined))
+    maker: () => maker.look(),
+    keeper: () => keeper.look(),
+    tester: () => tester.look(),
+    cluster: () => cluster.look(),
+  }
+  // The extension may be removed while the daemon runs.
+  const keepUp = (look: () => Promise<void>) =>
+    repeat(context, async () => ((await isThere(tools.marker)) ? await look() : undefined))
   return {
     routes: [...clientRoutes(engine), ...siteRoutes(engine)],
-    run: async () => void (await Promise.all([holdLease(), ...looks.map(look => repeat(context, look))])),
+    looks,
+    run: async () => void (await Promise.all([holdLease(), ...Object.values(looks).map(keepUp)])),
   }
+}
+
+async function runsHere({ store, docker }: Context, app: string): Promise<boolean> {
+  const services = [...(store.apps()?.get(app)?.revisions.values() ?? [])].flatMap(one => one.services)
+  const names = services.flatMap(one => (one.isAtHome ? one.name : []))
+  return (await writersOf(docker, app, names)).length > 0
 }

@@ -1,5 +1,6 @@
 import { mkdir, readFile, rm } from 'node:fs/promises'
 import type { Head } from '#lib/apps/head.ts'
+import { withAppPaths } from '#lib/apps/mounted.ts'
 import { runningOf } from '#lib/apps/plan/plan.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
@@ -20,7 +21,7 @@ export interface Job {
 export function jobOf(app: AppState | undefined, machineId: string): Job | undefined {
   const revision = runningOf(app)
   if (app === undefined || revision === undefined) return undefined
-  const { name, head } = app
+  const [name, head] = [app.name, withAppPaths(app.head, revision)]
   return head.home?.id === machineId && head.made.length > 0 && head.phase !== 'removing'
     ? { name, head, revision }
     : undefined

@@ -1,8 +1,8 @@
+import { isOfDrill } from '#lib/apps/backup/drill.ts'
 import { bare, newestFirst, type Stored } from '#lib/apps/backup/points.ts'
 import { type KeeperRecord, type Machine, NO_KEEPER, writableOffsite } from '#lib/apps/backup/records.ts'
-import { expendable, missing, surplus } from '#lib/apps/backup/retention.ts'
+import { missing } from '#lib/apps/backup/retention.ts'
 import { CROWDED_PART, ROOMY_PART, spareBytes } from '#lib/apps/backup/schedule.ts'
-import { type Keep, policyOf } from '#lib/apps/backup/settings.ts'
 import type { Point } from '#lib/apps/backup/shapes.ts'
 import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
@@ -12,13 +12,15 @@ import { Turns } from '#lib/turns.ts'
 import { Lease } from '../../leader/lease.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
+import { type Collected, collect, isFormer, offer } from './handover.ts'
 import type { Places } from './places.ts'
+import { Remover, retentionOf } from './remover.ts'
 import type { Shelf } from './shelf.ts'
 import { problemOf, reasonOf } from './work.ts'
 
 export const DAY_MINUTES = 24 * 60
 const RETRY_MINUTES = 5
-/** A former backup machine offers its points again after this long. */
+/** Pruning, and the offer of a former backup machine, are tried again after this long. */
 const OFFER_MINUTES = 60
 
 /** `Opened` tells a home where its next point goes on. */
@@ -35,6 +37,7 @@ export class Keeper {
   readonly turns = new Turns()
   /** The apps whose repositories are being checked or tested, and so are not pruned. */
   readonly inUse = new Set<string>()
+  readonly remover: Remover
   readonly #context: Context
   readonly #places: Places
   readonly #shelf: Shelf
@@ -48,6 +51,7 @@ export class Keeper {
     this.#context = context
     this.#places = places
     this.#shelf = shelf
+    this.remover = new Remover(context, shelf)
   }
 
   /** Names the apps whose backup machine this is. */
@@ -83,6 +87,19 @@ export class Keeper {
     ]
   }
 
+  /** Returns the app's repositories that this machine does not look after, such as that of a former backup machine. */
+  async othersOf(app: string): Promise<Repository[]> {
+    const { records, machine } = this.#context
+    const [sites, { offsite, isTrial } = {}] = [await this.#places.sites(), records.get('settings')]
+    const isOwn = (id: string): boolean => id === machine.id && !records.get(`home.${app}`)?.isDirect
+    return [
+      ...sites.flatMap(site =>
+        site.repositories.includes(app) && !isOwn(site.id) ? this.#places.on(site, app) : [],
+      ),
+      ...(offsite && isTrial ? [await this.#places.offsite(offsite, app)] : []),
+    ]
+  }
+
   /** Makes sure that the repository for a home's points exists. */
   async open(app: string, isDirect: boolean): Promise<Opened> {
     const { offsite } = this.#context.records.get('settings') ?? {}
@@ -111,13 +128,11 @@ export class Keeper {
     const { minuteMs } = this.#context
     for (const app of this.apps()) {
       await this.#attempt(`copy ${app}`, RETRY_MINUTES, () => this.copy(app))
-      if (
-        Math.abs(Date.now() - this.recordOf(app).tidiedAt) >= DAY_MINUTES * minuteMs &&
-        !this.inUse.has(app)
-      )
+      // A crowded disk is pruned sooner, and by the same rules.
+      const minutes = (await this.#watchRoom(app)) ? OFFER_MINUTES : DAY_MINUTES
+      if (Math.abs(Date.now() - this.recordOf(app).tidiedAt) >= minutes * minuteMs && !this.inUse.has(app))
         await this.#attempt(`prune ${app}`, OFFER_MINUTES, () => this.turns.take(() => this.#tidy(app)))
     }
-    await this.#makeRoom()
     for (const app of await this.#shelf.apps()) await this.#handOver(app)
   }
 
@@ -143,31 +158,34 @@ export class Keeper {
   }
 
   /** Copies the points of a former backup machine, which may then delete its own. */
-  collect(app: string, from: Machine): Promise<void> {
+  collect(app: string, from: Machine): Promise<Collected> {
     return this.turns.take(async () => {
       if (!this.apps().includes(app)) throw new UserError(`this is not the backup machine of ${app}`)
-      const { isDirect } = this.#context.records.get(`home.${app}`)!
-      const [source, [own]] = [this.#places.on(from, app), await this.repositoriesOf(app)]
+      const [own] = await this.repositoriesOf(app)
       if (own === undefined) throw new UserError(`${app} has no repository to write to`)
-      // The way through appd refuses what the disk has no room for.
-      const target = isDirect ? own : this.#places.on(this.#places.self(), app)
-      await target.copyFrom(
-        source,
-        missing((await source.wholePoints()) ?? [], await own.points(), this.#keepOf(app)),
-      )
+      return await collect(this.#context, this.#places, app, from, own)
     })
   }
 
   async #sendOffsite(app: string, place: number): Promise<void> {
     try {
-      const own = this.#places.own(app)
-      const lasting = (await own.wholePoints())?.filter(({ cause }) => cause !== 'move') ?? []
+      const [own, settings] = [this.#places.own(app), this.#context.records.get('settings')]
+      const mayGo = (point: Stored): boolean =>
+        point.cause !== 'move' && !point.isDamaged && !isOfDrill(settings, app, point)
+      const lasting = (await own.wholePoints())?.filter(mayGo) ?? []
       const { repository, points } = await this.#openOffsite(app, own)
-      const [newest, ...older] = missing(lasting, points, this.#keepOf(app))
-      if (newest !== undefined) await repository.copyFrom(own, [newest])
-      const [point] = [...points, ...(newest ? [newest] : [])].sort(newestFirst)
-      if (point !== undefined) await this.note(app, { offsite: { point: bare(point), place } })
-      await repository.copyFrom(own, older)
+      const retention = retentionOf(this.#context, app)
+      const [newest, ...older] = missing(lasting, points, retention.keep, retention)
+      // One point that cannot be read must not keep the others from leaving this machine.
+      const failure = newest && (await repository.copyEach(own, [newest]))
+      const noteNewest = async (sent: readonly Stored[]): Promise<void> => {
+        const [point] = [...sent].sort(newestFirst)
+        if (point !== undefined) await this.note(app, { offsite: { point: bare(point), place } })
+      }
+      await noteNewest([...points, ...(newest && !failure ? [newest] : [])])
+      const later = await repository.copyEach(own, older)
+      if (failure && older.length > 0) await noteNewest((await repository.wholePoints()) ?? [])
+      if (failure ?? later) throw failure ?? later
       await this.note(app, { offsiteProblem: undefined })
     } catch (error) {
       await this.note(app, {
@@ -205,60 +223,46 @@ export class Keeper {
     if ((await repository.wholePoints()) === undefined) await repository.init(like)
   }
 
+  /** `#tidy` prunes each repository, also if another fails. */
   async #tidy(app: string): Promise<void> {
-    for (const repository of await this.repositoriesOf(app))
-      await repository.forget(surplus(await repository.points(), this.#keepOf(app)))
-    await this.note(app, { tidiedAt: Date.now() })
+    // A check may have begun while this waited for its turn.
+    if (this.inUse.has(app)) return
+    const reasons = await this.remover.expire(app, await this.repositoriesOf(app))
     this.#seen.delete(app)
+    if (reasons.length === 0) return await this.note(app, { tidiedAt: Date.now(), pruneProblem: undefined })
+    await this.note(app, { pruneProblem: problemOf(this.recordOf(app).pruneProblem, reasons.join('; ')) })
+    throw new UserError(reasons.join('; '))
   }
 
-  /** `#makeRoom` forgets one batch of each app's points at a look, until the disk has room again. */
-  async #makeRoom(): Promise<void> {
-    const { machine, records, minuteMs } = this.#context
-    const apps = this.apps().filter(app => !records.get(`home.${app}`)!.isDirect)
-    for (const app of apps) {
-      const [usage, { room }] = [await this.#shelf.usage(), this.recordOf(app)]
-      if (spareBytes(usage, CROWDED_PART) > 0) {
-        const isOver =
-          spareBytes(usage, ROOMY_PART) > 0 || Date.now() - (room?.at ?? 0) > DAY_MINUTES * minuteMs
-        if (isOver) await this.note(app, { room: undefined })
-        continue
-      }
-      if (this.inUse.has(app)) continue
-      await this.#attempt(`room ${app}`, RETRY_MINUTES, async () => {
-        const own = this.#places.own(app)
-        const doomed = await this.turns.take(async () => {
-          const points = expendable(await own.points(), this.#keepOf(app))
-          // A point that was refused has left packs behind, also if there is nothing to forget.
-          await own.forget(points)
-          return points
-        })
-        const isRefusing = spareBytes(await this.#shelf.usage()) <= 0
-        const fate = isRefusing ? 'takes no new points' : 'forgets points early'
-        const why = `it leaves a fifth of its disk free, and so ${fate}. Free some room there, or choose another machine with --on`
-        await this.note(app, { room: { ...problemOf(room, why), at: Date.now() } })
-        if (doomed.length === 0) throw new UserError(`${machine.name} has no point of ${app} left to forget`)
-      })
+  /** `#watchRoom` reports a crowded disk, and tells whether it is one. No point is forgotten for room. */
+  async #watchRoom(app: string): Promise<boolean> {
+    const { records, minuteMs } = this.#context
+    const [usage, { room }] = [await this.#shelf.usage(), this.recordOf(app)]
+    const { isDirect } = records.get(`home.${app}`) ?? {}
+    const isOld = (minutes: number): boolean => Math.abs(Date.now() - (room?.at ?? 0)) > minutes * minuteMs
+    if (isDirect || spareBytes(usage, CROWDED_PART) > 0) {
+      const isOver = isDirect || spareBytes(usage, ROOMY_PART) > 0 || isOld(DAY_MINUTES)
+      if (room !== undefined && isOver) await this.note(app, { room: undefined })
+      return false
     }
+    const fate = spareBytes(usage) <= 0 ? 'takes no new points' : 'will soon take no new points'
+    const why = `it leaves a fifth of its disk free, and so ${fate}. Free some room there, lower --keep, or choose another machine with --on`
+    if (room?.why !== why || isOld(OFFER_MINUTES))
+      await this.note(app, { room: { ...problemOf(room, why), at: Date.now() } })
+    return true
   }
 
   async #handOver(app: string): Promise<void> {
-    const { records, machine, fleet } = this.#context
+    const { records, fleet, minuteMs } = this.#context
     const { on, isDirect } = records.get(`home.${app}`) ?? {}
-    const isKept = (): boolean => {
-      const now = records.get(`home.${app}`)
-      return !records.isFresh || now?.on === undefined || (now.on.id === machine.id && !now.isDirect)
-    }
-    if (isKept() || !(isDirect || fleet.view()?.machines.has(on!.id))) return
+    if (!isFormer(this.#context, app)) return void this.#retryAt.delete(`offer ${app}`)
+    if (!isDirect && !fleet.view()?.machines.has(on!.id)) return
     // A home opens the repository a moment before it names this machine.
     if (!this.#retryAt.has(`offer ${app}`))
-      this.#retryAt.set(`offer ${app}`, performance.now() + RETRY_MINUTES * this.#context.minuteMs)
-    await this.#attempt(`offer ${app}`, OFFER_MINUTES, async () => {
-      const list = async () => (await namesIn(`${this.#shelf.pathOf(app)}/snapshots`)).join()
-      const before = await list()
-      await this.#places.ask(on!, app, 'collect', { from: this.#places.self() })
-      if (!isKept() && (await list()) === before) await this.#shelf.remove(app)
-    })
+      this.#retryAt.set(`offer ${app}`, performance.now() + RETRY_MINUTES * minuteMs)
+    await this.#attempt(`offer ${app}`, OFFER_MINUTES, () =>
+      offer(this.#context, this.#places, this.remover, app),
+    )
   }
 
   /** A failure is logged, and the work rests for some minutes. */
@@ -272,9 +276,5 @@ export class Keeper {
       this.#retryAt.set(work, performance.now() + minutes * minuteMs)
       if (!signal.aborted) log(`backups: ${work}: ${reasonOf(error, this.#context)}`)
     }
-  }
-
-  #keepOf(app: string): Keep {
-    return policyOf(this.#context.records.get('settings'), app).keep
   }
 }

@@ -15,13 +15,13 @@ const CERTIFICATE_SECONDS = 400 * 86_400
 
 type Create = (key: Buffer, value: Buffer) => Promise<unknown>
 
-/** `writeKeys` gives a new cluster the keys of a point. A key that exists stays, so that it can be repeated. */
+/** `writeKeys` gives a new cluster the keys of a point. A key that exists stays, unless it is a trial's and `replaces` is set. */
 export async function writeKeys(
   context: Context,
   repository: Repository,
   id: string,
   manifest: ClusterManifest,
-  { isTrial, hasKeys }: { isTrial: boolean; hasKeys: boolean },
+  { isTrial, hasKeys, replaces = false }: { isTrial: boolean; hasKeys: boolean; replaces?: boolean },
 ): Promise<void> {
   for (const [key, value] of Object.entries(manifest.keys)) {
     // A trial that is made real gets its alerts then.
@@ -29,14 +29,18 @@ export async function writeKeys(
     const ttl = key.startsWith('/_orlop/acme/') &&
       !key.endsWith('/account_key') && { ttlSeconds: CERTIFICATE_SECONDS }
     await context.keys
-      .set(key, value, { prevExist: false, ...ttl }, AbortSignal.timeout(REQUEST_MS_MAX))
+      .set(
+        key,
+        value,
+        { ...(!replaces && { prevExist: false }), ...ttl },
+        AbortSignal.timeout(REQUEST_MS_MAX),
+      )
       .catch(unlessTaken)
   }
   if (hasKeys) return
-  const files = (await repository.run(['ls', '--no-lock', id, '/'])).map(({ name }) => name)
   const [link, fleetPrefix] = [await linkOf(context.etcd), await context.fleetPrefix()]
-  for (const api of ([2, 3] as Api[]).filter(one => files.includes(keysFile(one)))) {
-    const { create, close } = await (api === 2 ? openV2 : openV3)(link)
+  for (const api of await apisIn(repository, id)) {
+    const { create, close } = await (api === 2 ? openV2 : openV3)(link, replaces)
     const write = ({ name, value }: SavedKey) =>
       create(Buffer.from(name, 'latin1'), Buffer.from(value, 'base64')).catch((error: Error) => {
         throw new UserError(`etcd does not take the key ${JSON.stringify(name)} of v${api}: ${error.message}`)
@@ -55,16 +59,34 @@ export async function writeKeys(
   }
 }
 
-async function openV2(link: Awaited<ReturnType<typeof linkOf>>): Promise<{ create: Create; close(): void }> {
+/** `readKeysBack` fails for a point whose keys are damaged, before any of them is written. @throws ResticError */
+export async function readKeysBack(repository: Repository, id: string): Promise<void> {
+  for (const api of await apisIn(repository, id)) await repository.readBack(id, `/${keysFile(api)}`)
+}
+
+async function apisIn(repository: Repository, id: string): Promise<Api[]> {
+  const files = (await repository.run(['ls', '--no-lock', id, '/'])).map(({ name }) => name)
+  return ([2, 3] as Api[]).filter(api => files.includes(keysFile(api)))
+}
+
+async function openV2(
+  link: Awaited<ReturnType<typeof linkOf>>,
+  replaces: boolean,
+): Promise<{ create: Create; close(): void }> {
   const client = new EtcdClient({ ...link, headerTimeoutMs: REQUEST_MS_MAX })
   const create: Create = (key, value) => {
     const [path, dir] = [key.toString().replace(/\/$/, ''), key.toString().endsWith('/')]
-    return client.keys.set(path, value.toString(), { prevExist: false, dir }).catch(unlessTaken)
+    return client.keys
+      .set(path, value.toString(), { ...((!replaces || dir) && { prevExist: false }), dir })
+      .catch(unlessTaken)
   }
   return { create, close: () => client.close() }
 }
 
-async function openV3(link: Awaited<ReturnType<typeof linkOf>>): Promise<{ create: Create; close(): void }> {
+async function openV3(
+  link: Awaited<ReturnType<typeof linkOf>>,
+  replaces: boolean,
+): Promise<{ create: Create; close(): void }> {
   const { V3Client } = await import('#lib/etcd/v3/host/client.ts')
   const { Compare_CompareTarget, KV } = await import('#lib/etcd/v3/generated/kv_pb.js')
   const client = new V3Client(link)
@@ -75,7 +97,11 @@ async function openV3(link: Awaited<ReturnType<typeof linkOf>>): Promise<{ creat
       targetUnion: { case: 'modRevision' as const, value: 0n },
     }
     const put = { request: { case: 'requestPut' as const, value: { key, value } } }
-    return client.call(KV.method.txn, { compare: [isAbsent], success: [put] }, { isRepeatable: true })
+    return client.call(
+      KV.method.txn,
+      { compare: replaces ? [] : [isAbsent], success: [put] },
+      { isRepeatable: true },
+    )
   }
   return { create, close: () => client.close() }
 }

@@ -2,25 +2,29 @@ import { placeOf } from '#lib/apps/archive/manifest.ts'
 import { encodeManifest, sentImages } from '#lib/apps/backup/manifest.ts'
 import { tagsOf } from '#lib/apps/backup/points.ts'
 import { type HomeRecord, type Machine, writableOffsite } from '#lib/apps/backup/records.ts'
-import { dueIn, everyOf, spareBytes } from '#lib/apps/backup/schedule.ts'
+import { CROWDED_PART, dueIn, everyOf, isAhead, spareBytes } from '#lib/apps/backup/schedule.ts'
 import { policyOf } from '#lib/apps/backup/settings.ts'
 import type { Point } from '#lib/apps/backup/shapes.ts'
+import { shrinkOf } from '#lib/apps/backup/shrinking.ts'
 import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
 import { Turns } from '#lib/turns.ts'
+import { STATUS } from '../restic/output.ts'
 import type { Failed, Made, PointOrder } from '../worker/orders.ts'
-import { contentsOf } from './contents.ts'
+import { contentsOf, sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
 import { saveImages } from './images.ts'
 import type { Job, Jobs } from './jobs.ts'
 import type { Opened } from './keeper.ts'
-import type { Places } from './places.ts'
+import type { Places, Site } from './places.ts'
 import { problemOf, reasonOf, runWorker } from './work.ts'
 
 /** A backup machine may be away this long before another is chosen. It may only be restarting. */
 const AWAY_MINUTES_MAX = 30
 /** Points that are due this soon share the snapshot of one that is due now. */
 const EARLY_MINUTES = 3
+const FAILURES_BEFORE_CHECK = 3
+const RETRIED: readonly (number | undefined)[] = [STATUS.unknownId, STATUS.absent, STATUS.full]
 
 export interface Wish {
   cause: Point['cause']
@@ -38,6 +42,8 @@ export interface Outcome {
 interface Draft extends Pick<Outcome, 'isComplete'> {
   order: PointOrder
   point: Omit<Point, 'at'>
+  /** Those of its data. */
+  keys: string[]
   /** It is not the first of its kind, which reads all files and says nothing about the next. */
   isRoutine: boolean
 }
@@ -85,15 +91,14 @@ export class Maker {
     return this.#turns.take(async () => {
       let [outcome] = await this.#make([job], wish)
       // The parent may have been forgotten, or the repository lost. The second try asks.
-      if (typeof outcome === 'string' && /no matching ID|has no repository|parent/.test(outcome))
-        [outcome] = await this.#make([job], wish)
-      if (typeof outcome === 'string') throw new UserError(outcome)
+      // A backup machine without room is replaced then.
+      if ('error' in outcome! && RETRIED.includes(outcome.status)) [outcome] = await this.#make([job], wish)
+      if ('error' in outcome!) throw new UserError(outcome.error)
       return outcome!
     })
   }
 
-  /** `#make` returns the reason for each point that has failed. */
-  async #make(jobs: readonly Job[], wish: Wish): Promise<(Outcome | string)[]> {
+  async #make(jobs: readonly Job[], wish: Wish): Promise<(Outcome | Failed)[]> {
     const { root } = this.#context
     const triedAt = Date.now()
     const fail = (error: unknown): Failed => ({ error: reasonOf(error, this.#context) })
@@ -103,7 +108,7 @@ export class Maker {
     const order = { kind: 'points' as const, dockerSocket: `${root}/run/docker.sock`, points }
     const results =
       points.length === 0 ? [] : await runWorker(this.#context, 'points', order, wish).catch(fail)
-    const outcomes: (Outcome | string)[] = []
+    const outcomes: (Outcome | Failed)[] = []
     for (const [at, draft] of drafts.entries()) {
       const result =
         'error' in draft ? draft : 'error' in results ? results : results[points.indexOf(draft.order)]!
@@ -118,27 +123,40 @@ export class Maker {
     result: (Made | Failed) & { tookMs: number },
     triedAt: number,
     wish: Wish,
-  ) {
-    const { records, log, signal } = this.#context
+  ): Promise<Outcome | Failed> {
+    const { records, log, signal, minuteMs } = this.#context
     const record = this.#recordOf(job.name)
-    if (record === undefined) return 'error' in result ? result.error : `${job.name} has another home now`
-    const { parent: _, problem, ...old } = record
+    if (record === undefined)
+      return 'error' in result ? result : { error: `${job.name} has another home now` }
+    const { parent: _, isRefused: _refused, problem, ...old } = record
     if ('error' in result) {
-      if (signal.aborted) return result.error
+      if (signal.aborted) return result
       if (problem?.why !== result.error) log(`${job.name}: no point: ${result.error}`)
       const failed = {
         failures: old.failures + 1,
         problem: problemOf(problem, result.error),
         tookMs: result.tookMs,
+        ...(result.status === STATUS.full && !old.isDirect && { isRefused: true }),
       }
       await records.put(`home.${job.name}`, { ...old, ...failed, triedAt })
-      return result.error
+      // A damaged index fails each point until a check rebuilds it. If the machine is away, the daily one remains.
+      if (result.status === 1 && failed.failures === FAILURES_BEFORE_CHECK && old.on !== undefined)
+        await this.#places.ask(old.on, job.name, 'suspect').catch(() => {})
+      return result
     }
     const last = { ...draft.point, at: result.at }
     const pauses = wish.isAtRest ? old.pauses : result.pauses
     const tookMs = draft.isRoutine ? result.tookMs : 0
     const made = { last, parent: result.id, bytes: result.bytes, failures: 0, pauses, tookMs, triedAt }
-    await records.put(`home.${job.name}`, defined<HomeRecord>({ ...old, ...made }))
+    const sizes =
+      result.sizes &&
+      Object.fromEntries(
+        draft.keys.flatMap(key =>
+          placeOf(key) in result.sizes! ? [[key, result.sizes![placeOf(key)]!]] : [],
+        ),
+      )
+    const shrunk = shrinkOf(old, sizes ?? {}, Date.now(), minuteMs)
+    await records.put(`home.${job.name}`, defined<HomeRecord>({ ...old, ...made, sizes, shrunk }))
     return { point: last, isComplete: draft.isComplete }
   }
 
@@ -163,7 +181,7 @@ export class Maker {
     }
     const isOff = everyOf(policyOf(settings, name), record, minuteMs) === 0
     // Points that are turned on again are not overdue at once.
-    const since = record.isOff && !isOff ? Date.now() : record.since
+    const since = (record.isOff && !isOff) || isAhead(record.since, Date.now()) ? Date.now() : record.since
     const generation = Math.max(record.generation, head.generation ?? 0)
     record = defined<HomeRecord>({ ...record, generation, since, isOff: isOff || undefined })
     await records.put(`home.${name}`, record)
@@ -191,12 +209,15 @@ export class Maker {
       job,
       cause === 'move' ? undefined : skip,
     )
+    const shared = await sharedPaths(data, app, [...paths.keys()])
     const references = sentImages(revision)
     const images = await saveImages(this.#context, app, references)
     const { record, repository } = await this.#aim(app, old, cause !== 'timer')
     const { on, isDirect, parent, generation, number = 0 } = record
     if (on?.id === record.home.id && !isDirect)
       notes.push('its points are on its own disk, and do not survive that')
+    if (isDirect && (this.#context.fleet.view()?.machines.size ?? 0) > 1)
+      notes.push('its points go off-site only, since no other machine can take them')
     if (this.#recordOf(app) === undefined) throw new UserError(`${app} has another home now`)
     // The number is spent first: a point may become whole although this daemon never hears of it.
     await records.put(`home.${app}`, { ...record, notes })
@@ -206,7 +227,7 @@ export class Maker {
       access: repository.access,
       tags: tagsOf(point),
       parent: this.#isAfterDamage(app, old) ? undefined : parent,
-      manifest: encodeManifest({ app, head, revision, data: [...paths.keys()], disks }),
+      manifest: encodeManifest({ app, head, revision, data: [...paths.keys()], disks, shared }),
       data: Object.fromEntries([...paths].map(([key, path]) => [placeOf(key), path])),
       images: references.length > 0 ? images : undefined,
       writers: isAtRest ? [] : revision.services.flatMap(({ name, data }) => (data.length > 0 ? name : [])),
@@ -214,7 +235,7 @@ export class Maker {
     }
     const isRoutine =
       order.parent !== undefined && old.place === record.place && old.last?.generation === generation
-    return { order, point, isComplete, isRoutine }
+    return { order, point, keys: [...paths.keys()], isComplete, isRoutine }
   }
 
   /** `#aim` returns the repository for the next point, and the record with its parent and number. */
@@ -240,18 +261,29 @@ export class Maker {
   }
 
   /** `#keeperOf` returns the backup machine: the user's, the present one, the other with the most room, or this. */
-  async #keeperOf(app: string, { on: present }: HomeRecord, isUrgent: boolean): Promise<Machine> {
+  async #keeperOf(app: string, record: HomeRecord, isUrgent: boolean): Promise<Machine> {
     const { fleet, records, machine, minuteMs } = this.#context
-    const view = fleet.view()
+    const [view, { on: present, isRefused, bytes = 0 }] = [fleet.view(), record]
     if (view === undefined) return present ?? this.#places.self()
+    // A new one gets the history too, and must not be full again at once.
+    const needed = Math.max(bytes, records.get(`keeper.${app}`)?.bytes ?? 0)
+    const hasRoom = ({ id, usage }: Site): boolean =>
+      id === present?.id ? !isRefused && spareBytes(usage) > 0 : spareBytes(usage, CROWDED_PART) > needed
     const chosen = policyOf(records.get('settings'), app).on
+    const full: Site[] = []
     for (const id of new Set([chosen?.id, present?.id])) {
       const other = id === machine.id ? undefined : view.machines.get(id ?? '')
-      if (other === undefined || (await this.#places.site(other)).state !== 'ready') continue
-      this.#awaySince.delete(app)
-      return { id: other.id, name: other.name, ip: other.ip }
+      const site = other && (await this.#places.site(other))
+      if (site?.state !== 'ready') continue
+      if (!hasRoom(site)) full.push(site)
+      else {
+        this.#awaySince.delete(app)
+        return machineOf(site)
+      }
     }
-    if (present !== undefined && present.id !== machine.id && !isUrgent) {
+    const isAway =
+      present !== undefined && present.id !== machine.id && !full.some(({ id }) => id === present.id)
+    if (isAway && !isUrgent) {
       if (!this.#awaySince.has(app)) this.#awaySince.set(app, performance.now())
       if (performance.now() - this.#awaySince.get(app)! < AWAY_MINUTES_MAX * minuteMs)
         throw new UserError(
@@ -259,11 +291,15 @@ export class Maker {
         )
     }
     this.#awaySince.delete(app)
-    const others = (await this.#places.sites()).filter(
-      ({ id, state }) => id !== machine.id && state === 'ready',
-    )
-    const { id, name, ip } =
-      others.sort((a, b) => spareBytes(b.usage) - spareBytes(a.usage))[0] ?? this.#places.self()
-    return { id, name, ip }
+    const others = (await this.#places.sites())
+      .filter(({ id, state }) => id !== machine.id && state === 'ready')
+      .sort((a, b) => spareBytes(b.usage) - spareBytes(a.usage))
+    // This machine writes off-site. Without that place a crowded machine is better than its own disk, and reports itself.
+    const last = writableOffsite(records) ? undefined : (full.at(-1) ?? others[0])
+    return machineOf(others.find(hasRoom) ?? last ?? this.#places.self())
   }
+}
+
+function machineOf({ id, name, ip }: Machine): Machine {
+  return { id, name, ip }
 }

@@ -44,6 +44,6 @@ export async function openBackupParts(
         return [NO_EXTENSION]
       return uncovered(revision).map(key => `${key} is not backed up, because it is not data on the home`)
     },
-    describe: apps => records.get('settings') && backupsOf(records, apps, minuteMs),
+    describe: apps => records.get('settings') && backupsOf(records, apps, minuteMs, Date.now()),
   }
 }

@@ -32,7 +32,7 @@ const SSH_OPTIONS = [
 ]
 
 /** `SiteFacts` is a machine's word about its part in backups. */
-export interface SiteFacts extends Pick<MachineRow, 'state' | 'old'> {
+export interface SiteFacts extends Pick<MachineRow, 'state' | 'old' | 'lost'> {
   usage: Usage
   /** The apps of which it has a repository. */
   repositories: string[]

@@ -1,10 +1,11 @@
 import { outermost } from '#lib/apps/archive/manifest.ts'
 import type { AppManifest } from '#lib/apps/backup/manifest.ts'
 import { fitsHome, type Planned, planMove, planRestore, type Scene } from '#lib/apps/backup/plan.ts'
-import { nameOf } from '#lib/apps/backup/points.ts'
+import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
 import { spareBytes } from '#lib/apps/backup/schedule.ts'
 import type { TransferBody, TransferPlan } from '#lib/apps/backup/shapes.ts'
 import type { Home } from '#lib/apps/head.ts'
+import { neededPaths, withAppPaths } from '#lib/apps/mounted.ts'
 import { machinesNamed } from '#lib/apps/plan/home.ts'
 import { runningOf } from '#lib/apps/plan/plan.ts'
 import type { Revision } from '#lib/apps/revision.ts'
@@ -14,9 +15,10 @@ import { UserError } from '#lib/errors.ts'
 import { allApps } from '../../api/host/apps.ts'
 import { Refusal } from '../../api/refusal.ts'
 import { dataOf, type Incoming } from '../../data/host/replace.ts'
-import { catalogueOf, pointIn } from './catalogue.ts'
+import { type Catalogue, catalogueOf, type Found, olderThan, pointIn } from './catalogue.ts'
 import type { Context } from './context.ts'
 import type { Places, Site } from './places.ts'
+import { PointReader } from './reader.ts'
 
 /** `machineNamed` returns a machine that is up. @throws UserError */
 export function machineNamed(view: FleetView, word: string): Home {
@@ -60,6 +62,20 @@ export async function targetRefusals(
   ]
 }
 
+/** A point that is listed as damaged is tried all the same: it may need none of the damaged part of a pack. */
+function damageNotes(catalogue: Catalogue, app: string, point: Found, allowsDamage: boolean): string[] {
+  const [{ damaged = [], number }, older] = [point, olderThan(catalogue, app, point)]
+  if (allowsDamage) return ['files that are damaged in every place are left out, and named at the end']
+  if (damaged.length === 0) return []
+  const fate = point.isDamaged
+    ? [
+        ', so the restore may fail, and then changes nothing. --allow-damaged leaves damaged files out',
+        ...older,
+      ].join(', and ')
+    : ', and comes from another place'
+  return [`point ${number} is damaged at ${damaged.join(' and ')}${fate}`]
+}
+
 /** `Planner` plans restores and moves, and begins them by writing the head. */
 export class Planner {
   readonly #context: Context
@@ -78,7 +94,10 @@ export class Planner {
     const wanted = request.index === undefined ? undefined : request.point
     const catalogue = await catalogueOf(this.#context, this.#places, name, sites, wanted)
     const point = pointIn(catalogue, name, request.point ?? '')
-    const manifest = await point.repository.manifest<AppManifest>(point.id)
+    const manifest = await point.repository.manifest<AppManifest>(point.id).catch(async () => {
+      await using reader = await PointReader.open(this.#context, this.#places, name, nameOf(point))
+      return await reader.read(({ repository, id }) => repository.manifest<AppManifest>(id))
+    })
     const [app, record] = [await store.read(name), records.get(`home.${name}`)]
     const revision = (request.isDataOnly && runningOf(app)) || manifest.revision
     const fitting = (id: string | undefined) =>
@@ -98,11 +117,15 @@ export class Planner {
       manifest,
       request.isDataOnly === true,
     )
+    if (request.allowsDamage === true && planned.head) planned.head.transfer!.allowsDamage = true
     const incoming = {
       app: name,
       data: dataOf(manifest.data, revision, manifest.revision),
       disks: manifest.disks,
-      bytes: point.bytes,
+      bytes: roomFor(point),
+      needs: neededPaths(revision, manifest.data),
+      shared: manifest.shared,
+      isAtHome: app?.head.home?.id === home.id,
     }
     const newest = record?.last
     const isBehind =
@@ -112,6 +135,7 @@ export class Planner {
       newest.number > point.number
     const notes = [
       ...catalogue.notes,
+      ...damageNotes(catalogue, name, point, request.allowsDamage === true),
       ...(isBehind ? [`the newer point ${newest.number} is not within reach`] : []),
     ]
     const refusals = [...olderMachines(sites), ...(await targetRefusals(this.#places, sites, home, incoming))]
@@ -136,11 +160,20 @@ export class Planner {
       if (old?.state === 'lacking') refusals.push(`${old.name} lacks the extension backup`)
       const disks =
         old?.state === 'ready' ? await this.#places.ask<Incoming['disks']>(old, name, 'disks') : {}
+      const revision = runningOf(app)!
+      const keys = outermost(withAppPaths(app.head, revision).made)
+      // An earlier release lacks the route. Then nothing counts as shared, which refuses more.
+      const shared = old && (await this.#places.ask<string[]>(old, name, 'shared', { keys }).catch(() => []))
       const incoming = {
         app: name,
-        data: dataOf(outermost(app.head.made), runningOf(app)!),
+        data: dataOf(keys, revision),
+        needs: neededPaths(revision, keys),
+        shared,
         disks,
-        bytes: record?.bytes ?? 0,
+        bytes: Math.min(
+          record?.bytes ?? 0,
+          record?.sizes ? Object.values(record.sizes).reduce((a, b) => a + b, 0) : Number.POSITIVE_INFINITY,
+        ),
       }
       refusals.push(...(await targetRefusals(this.#places, sites, home, incoming)))
     }
@@ -148,8 +181,9 @@ export class Planner {
   }
 
   async #scene(app: AppState | undefined, home: Home, generation: number): Promise<Scene> {
-    const { store, fleet } = this.#context
-    return { app, apps: await allApps(store), view: await fleet.look(), home, generation, now: Date.now() }
+    const { store, fleet, records } = this.#context
+    const [record, now] = [app && records.get(`home.${app.name}`), Date.now()]
+    return { app, apps: await allApps(store), view: await fleet.look(), home, generation, now, record }
   }
 
   async #finish(

@@ -1,47 +1,26 @@
-// A new cluster takes over from the backups of a lost one: docs/backups.md, "The whole cluster".
-
-import { type AppManifest, type ClusterManifest, sentImages } from '#lib/apps/backup/manifest.ts'
-import { checkKit, type Kit, type Offsite } from '#lib/apps/backup/offsite.ts'
-import { type Planned, planRestore } from '#lib/apps/backup/plan.ts'
-import { type Stored, timeText } from '#lib/apps/backup/points.ts'
-import type { Policy, Settings } from '#lib/apps/backup/settings.ts'
+import { endsOfDrill } from '#lib/apps/backup/drill.ts'
+import { type ClusterManifest, sentImages } from '#lib/apps/backup/manifest.ts'
+import { checkKit } from '#lib/apps/backup/offsite.ts'
+import { timeText } from '#lib/apps/backup/points.ts'
+import type { Policy } from '#lib/apps/backup/settings.ts'
 import type { RecoverBody, RecoveryBody } from '#lib/apps/backup/shapes.ts'
-import type { Revision } from '#lib/apps/revision.ts'
-import { headForDeploy } from '#lib/apps/rollout/begin.ts'
-import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { allApps } from '../../api/host/apps.ts'
-import { dataOf } from '../../data/host/replace.ts'
 import { FleetApi } from '../../fleet/host/api.ts'
-import type { Repository } from '../restic/host/repository.ts'
 import type { Context, Progress } from './context.ts'
 import { getImage } from './images.ts'
 import { writeKeys } from './keys.ts'
-import { CLUSTER, type Places, type Site } from './places.ts'
-import { machineNamed, olderMachines, roomiest, targetRefusals } from './planner.ts'
+import type { Places } from './places.ts'
+import { machineNamed, olderMachines } from './planner.ts'
+import { type Entry, goneNotes, isPinned, planApps, todoOf } from './recover-plan.ts'
+import { openSource, type RecoveryState, type Source, staleApps } from './recover-source.ts'
 import { reasonOf } from './work.ts'
 
 const TRIAL =
   'This is a trial: nothing is written off-site, and alerts stay off. The apps do run, and may send mail.'
-
-interface Source {
-  kit: Kit & { offsite: Offsite }
-  repository: Repository
-  point: Stored
-  /** The highest generation at the place. */
-  generation: number
-  manifest: ClusterManifest
-}
-
-interface Entry extends Pick<Planned, 'head'> {
-  name: string
-  line: string
-  /** Absent if etcd has it from an earlier try. */
-  revision?: Revision | undefined
-  /** The whole revision, in either case. */
-  wanted: Revision
-}
+const STILL_TRIAL =
+  'run this command again when the apps have the newer data: until then this cluster is a trial'
 
 /** `Recovery` is one call of `recover`. The same call goes on where an earlier one has ended. */
 export class Recovery {
@@ -58,51 +37,63 @@ export class Recovery {
   }
 
   async run(): Promise<RecoveryBody> {
-    const { store, records, fleet } = this.#context
-    const { homes, isTrial, isPlan } = this.#request
+    const { store, records } = this.#context
+    const { isTrial, isPlan, isSequel } = this.#request
+    const call = {
+      context: this.#context,
+      places: this.#places,
+      request: this.#request,
+      progress: this.#progress,
+    }
     await this.#places.requireExtension()
     const [kit, apps, sites] = [checkKit(this.#request.kit), await allApps(store), await this.#places.sites()]
     const old = records.get('settings')
     const resumed = old?.password === kit.password ? old.recovery : undefined
-    const strangers = [...apps.map(({ name }) => name), ...store.unreadable().keys()]
-    if (resumed === undefined && strangers.length > 0)
-      throw new UserError(
-        `recover needs a cluster without apps, and this one has ${strangers.join(', ')}`,
-        'fleetctl restore restores one app',
-      )
+    if (resumed === undefined) requireEmpty([...apps.map(({ name }) => name), ...store.unreadable().keys()])
     const [older] = olderMachines(sites)
     if (older !== undefined) throw new UserError(older)
-    const source = await this.#open(kit, resumed?.point)
+    // The real cluster has gone on since a trial began, so the trial reads the place anew.
+    const drill = old?.isTrial || resumed?.isDetached ? resumed : undefined
+    const source = await openSource(call, kit, drill && !isSequel ? undefined : resumed?.point)
     const { manifest, point } = source
-    const view = await fleet.look()
-    for (const [app, word] of Object.entries(homes)) {
-      if (!manifest.apps.some(({ name, hasData }) => name === app && hasData))
-        throw new UserError(`--home: the backups have no app ${JSON.stringify(app)} with data`)
-      machineNamed(view, word)
-    }
+    const hasKeys = resumed?.hasKeys === true && (drill === undefined || drill.point === point.number)
+    const stale = drill && (await staleApps(call, source, drill, apps))
+    await this.#checkHomes(manifest)
     const isDue = (name: string): boolean => {
       const head = apps.find(app => app.name === name)?.head
-      return head === undefined
-        ? (resumed?.left.includes(name) ?? true)
-        : head.phase === 'failed' && head.good === 0 && !head.home
+      if (head === undefined) return drill !== undefined || (resumed?.left.includes(name) ?? true)
+      return (
+        (stale?.has(name) === true && head.transfer === undefined) ||
+        (head.phase === 'failed' && head.good === 0 && !head.home)
+      )
     }
-    const body: RecoveryBody = { lines: [], notes: isTrial ? [TRIAL] : [], apps: [], failures: [], todo: [] }
-    const entries = await this.#plan(
+    const notes = [...(isTrial ? [TRIAL] : []), ...source.notes, ...(drill ? goneNotes(manifest, apps) : [])]
+    const body: RecoveryBody = { lines: [], notes, apps: [], failures: [], todo: [] }
+    // The data of a drill must not go off-site, so the cluster stays a trial until that is replaced.
+    if (!isTrial && manifest.apps.some(({ name, hasData }) => hasData && stale?.has(name)))
+      body.isStillTrial = true
+    const entries = await planApps(
+      call,
       source,
       manifest.apps.filter(({ name }) => isDue(name)),
       apps,
       sites,
       body,
     )
-    const keys = resumed?.hasKeys ? 'are there already' : `are those of ${timeText(point.at, Date.now())}`
+    const fresh = `are those of ${timeText(point.at, Date.now())}${drill ? ", which replace the trial's" : ''}`
+    const keys = hasKeys ? 'are there already' : fresh
     body.lines = [`The cluster's keys, certificates and units ${keys}.`, ...entries.map(({ line }) => line)]
-    body.todo = todoOf(entries, manifest)
+    body.todo = [...(body.isStillTrial ? [STILL_TRIAL] : []), ...todoOf(entries, manifest, drill ? apps : [])]
     if (isPlan) return body
     const left = manifest.apps.filter(app => !app.isUndeployed && isDue(app.name)).map(({ name }) => name)
-    await this.#takeOver(
-      source,
-      resumed === undefined ? { point: point.number, left, hasKeys: false } : resumed,
-    )
+    // Any restore that succeeds from now on ends an app's staleness, also one of an older point by hand.
+    const awaited = [...(stale ?? [])].flatMap(([name, one]) => (one ? [[name, one] as const] : []))
+    const read = { ...drill?.read, ...Object.fromEntries(awaited) }
+    const recovery = resumed && !drill ? resumed : { read, point: point.number, left, hasKeys }
+    await this.#takeOver(source, recovery, {
+      isTrial: isTrial || body.isStillTrial === true,
+      isDrill: drill !== undefined,
+    })
     for (const entry of entries)
       await this.#begin(entry, source).then(
         () => body.apps.push(entry.name),
@@ -111,7 +102,7 @@ export class Recovery {
     // The roll-outs of an earlier call may still go on.
     const rolling = apps.filter(
       ({ name, head }) =>
-        head.good === 0 &&
+        (head.good === 0 || head.transfer !== undefined) &&
         head.phase !== 'failed' &&
         !head.phase.startsWith('remov') &&
         !body.apps.includes(name),
@@ -119,111 +110,28 @@ export class Recovery {
     return { ...body, apps: [...body.apps, ...rolling.map(({ name }) => name)] }
   }
 
-  async #open(kit: Kit, number: number | undefined): Promise<Source> {
-    if (kit.offsite === undefined)
-      throw new UserError(
-        'the kit names no off-site place',
-        'use the one that fleetctl backups --to has written',
-      )
-    const repository = await this.#places.offsite(kit.offsite, CLUSTER, kit.password)
-    this.#progress(`reading ${repository.access.place}`)
-    const points = (await repository.points()).filter(({ isWhole }) => isWhole)
-    const point = points.find(one => one.number === number) ?? points[0]
-    if (point === undefined) throw new UserError(`${repository.access.place} has no whole point of a cluster`)
-    const manifest = await repository.manifest<ClusterManifest>(point.id)
-    return { kit: kit as Source['kit'], repository, point, generation: points[0]!.generation, manifest }
-  }
-
-  async #plan(
-    source: Source,
-    wanted: ClusterManifest['apps'],
-    apps: readonly AppState[],
-    sites: Site[],
-    body: RecoveryBody,
-  ) {
+  async #checkHomes({ apps }: ClusterManifest): Promise<void> {
     const view = await this.#context.fleet.look()
-    const entries: Entry[] = []
-    for (const { name, home, revision, isUndeployed } of wanted) {
-      const app = apps.find(one => one.name === name)
-      try {
-        if (isUndeployed) body.notes.push(`${name} was undeployed; fleetctl restore ${name} brings it back`)
-        else if (revision === undefined)
-          entries.push(await this.#planData(source, name, home, { app, apps, sites }, body))
-        else {
-          const line = `${name} has no data, and starts at revision ${revision.number}.`
-          const isKept = app?.revisions.has(revision.number)
-          entries.push({
-            name,
-            line,
-            wanted: revision,
-            head: headForDeploy(app, revision, view),
-            revision: isKept ? undefined : revision,
-          })
-        }
-      } catch (error) {
-        body.failures.push(`${name}: ${reasonOf(error, this.#context)}`)
-      }
-    }
-    return entries
-  }
-
-  async #planData(
-    { kit }: Source,
-    name: string,
-    former: string | undefined,
-    { app, apps, sites }: { app: AppState | undefined; apps: readonly AppState[]; sites: Site[] },
-    body: RecoveryBody,
-  ): Promise<Entry> {
-    const { homes } = this.#request
-    const [view, repository] = [
-      await this.#context.fleet.look(),
-      await this.#places.offsite(kit.offsite, name, kit.password),
-    ]
-    const [point] = (await repository.wholePoints()) ?? []
-    if (point === undefined) throw new UserError('it has no point off-site', 'deploy its Compose file')
-    const manifest = await repository.manifest<AppManifest>(point.id)
-    const { revision } = manifest
-    const namesake = sites.filter(site => site.name === (former ?? manifest.head.home?.name))
-    const site = Object.hasOwn(homes, name)
-      ? machineNamed(view, homes[name]!)
-      : (roomiest(namesake, view, revision) ?? roomiest(sites, view, revision) ?? this.#places.self())
-    const home = { id: site.id, name: site.name }
-    const planned = planRestore(
-      { app, apps, view, home, generation: point.generation, now: Date.now() },
-      point,
-      manifest,
-      false,
-    )
-    const incoming = {
-      app: name,
-      data: dataOf(manifest.data, revision),
-      disks: manifest.disks,
-      bytes: point.bytes,
-    }
-    const refusals = [...planned.refusals, ...(await targetRefusals(this.#places, sites, home, incoming))]
-    if (refusals.length > 0) throw new UserError(refusals.join('; '))
-    // The next app finds less room there.
-    for (const { id, usage } of sites) if (id === home.id) usage.usedBytes += point.bytes
-    body.notes.push(...planned.notes.map(note => `${name}: ${note}`))
-    return {
-      name,
-      line: planned.lines[0]!,
-      head: planned.head!,
-      revision: planned.revision,
-      wanted: revision,
+    for (const [app, word] of Object.entries(this.#request.homes)) {
+      if (!apps.some(({ name, hasData }) => name === app && hasData))
+        throw new UserError(`--home: the backups have no app ${JSON.stringify(app)} with data`)
+      machineNamed(view, word)
     }
   }
 
   /** `#takeOver` makes the place this cluster's, and writes the keys and units. */
-  async #takeOver(source: Source, recovery: NonNullable<Settings['recovery']>): Promise<void> {
+  async #takeOver(
+    source: Source,
+    recovery: RecoveryState,
+    { isTrial, isDrill }: { isTrial: boolean; isDrill: boolean },
+  ): Promise<void> {
     const { records } = this.#context
     const { kit, repository, manifest } = source
-    const { isTrial } = this.#request
     const old = records.get('settings')
     const isOwn =
       old?.password === kit.password &&
       old.recovery !== undefined &&
-      !old.isTrial &&
+      !isDrill &&
       old.generation >= source.generation
     if (isOwn && isTrial)
       throw new UserError('this cluster has taken the backups over already', 'leave out --trial')
@@ -247,6 +155,7 @@ export class Recovery {
       password: kit.password,
       offsite: { ...kit.offsite, since: isOwn ? (present.offsite?.since ?? now) : now },
       ...(isTrial && { isTrial }),
+      ...(isDrill && !isTrial && { drill: endsOfDrill(records) }),
       generation,
       recovery,
     }))
@@ -262,12 +171,14 @@ export class Recovery {
     await writeKeys(this.#context, source.repository, source.point.id, manifest, {
       isTrial,
       hasKeys: recovery.hasKeys,
+      replaces: isDrill,
     })
     if (!recovery.hasKeys) await this.#submit(manifest.units)
     await records.change(settings => ({ ...settings, recovery: { ...settings.recovery!, hasKeys: true } }))
   }
 
   async #submit(units: readonly UnitBody[]): Promise<void> {
+    if (units.length === 0) return
     const fleet = new FleetApi(`${this.#context.root}/run/fleet.sock`)
     try {
       const present = (await fleet.pages('/units')).flatMap(page => page.units ?? []).map(({ name }) => name)
@@ -280,7 +191,10 @@ export class Recovery {
     }
   }
 
-  async #begin({ name, head, revision, wanted }: Entry, { repository, point }: Source): Promise<void> {
+  async #begin(
+    { name, head, revision, wanted, point: given, index }: Entry,
+    { repository, point }: Source,
+  ): Promise<void> {
     const { store, records, images } = this.#context
     // The home of an app with data loads its images from the app's own point.
     for (const reference of head!.transfer ? [] : sentImages(wanted)) {
@@ -289,33 +203,25 @@ export class Recovery {
       await images.secure(reference)
     }
     const app = await store.read(name)
-    if (app !== undefined && app.head.phase !== 'failed')
-      throw new UserError('it has been deployed meanwhile')
+    if (app?.index !== index) throw new UserError('it has been deployed meanwhile')
     await store.write(name, app, head!, revision)
     await records.change(({ recovery, ...settings }) => ({
       ...settings,
-      recovery: { ...recovery!, left: recovery!.left.filter(other => other !== name) },
+      recovery: {
+        ...recovery!,
+        left: recovery!.left.filter(other => other !== name),
+        ...(given && {
+          read: { ...recovery!.read, [name]: { point: given, generation: head!.generation! } },
+        }),
+      },
     }))
   }
 }
 
-function isPinned({ options = [] }: UnitBody): boolean {
-  return options.some(
-    ({ section, name }) => section === 'X-Fleet' && /^(X-Condition)?Machine(Boot)?ID$/.test(name),
-  )
-}
-
-function todoOf(entries: readonly Entry[], { units, keys }: ClusterManifest): string[] {
-  const hosts = [...new Set(entries.flatMap(({ wanted }) => wanted.routes.map(({ host }) => host)))]
-  const pinned = units.filter(isPinned).map(({ name }) => name)
-  const hasPulls = entries.some(({ wanted }) => wanted.services.some(({ image }) => !image.isSent))
-  const hasLogins = Object.keys(keys).some(key => key.startsWith('/_orlop/logins/'))
-  return [
-    hosts.length > 0 && `point the DNS records of ${hosts.join(', ')} at the new machines`,
-    pinned.length > 0 &&
-      `${pinned.join(', ')}: submitted but not started, because of a MachineID that no machine has now`,
-    hasPulls &&
-      `if an image cannot be pulled${hasLogins ? '' : ', run fleetctl login for its registry; if that has lost it'}, deploy its app again`,
-    "etcd's users and roles are not restored",
-  ].filter(line => line !== false)
+function requireEmpty(apps: readonly string[]): void {
+  if (apps.length > 0)
+    throw new UserError(
+      `recover needs a cluster without apps, and this one has ${apps.join(', ')}`,
+      'fleetctl restore restores one app',
+    )
 }

@@ -2,8 +2,8 @@
 
 import { packData } from '#lib/apps/archive/host/pack.ts'
 import { placeOf } from '#lib/apps/archive/manifest.ts'
-import { checkOffsite, kitOf, type Offsite } from '#lib/apps/backup/offsite.ts'
-import { bare, shortName, sizeText } from '#lib/apps/backup/points.ts'
+import { checkNewOffsite, kitOf, type Offsite } from '#lib/apps/backup/offsite.ts'
+import { bare, nameOf, roomFor, shortName, sizeText } from '#lib/apps/backup/points.ts'
 import { type HomeRecord, type KeeperRecord, writableOffsite } from '#lib/apps/backup/records.ts'
 import { changePolicy, keepText, policyOf } from '#lib/apps/backup/settings.ts'
 import {
@@ -16,6 +16,8 @@ import {
   type TransferBody,
 } from '#lib/apps/backup/shapes.ts'
 import { backupsOf } from '#lib/apps/backup/status.ts'
+import { withAppPaths } from '#lib/apps/mounted.ts'
+import { runningOf } from '#lib/apps/plan/plan.ts'
 import { UserError } from '#lib/errors.ts'
 import { Turns } from '#lib/turns.ts'
 import { allApps } from '../../api/host/apps.ts'
@@ -23,10 +25,12 @@ import type { Route } from '../../api/host/server.ts'
 import { Refusal } from '../../api/refusal.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import { hasStatus, STATUS } from '../restic/output.ts'
-import { catalogueOf, OFFSITE, pointIn } from './catalogue.ts'
+import { catalogueOf, pointIn } from './catalogue.ts'
 import type { Progress } from './context.ts'
+import { deleteDamaged, deletePoints } from './deletion.ts'
 import { CLUSTER } from './places.ts'
 import { machineNamed, Planner } from './planner.ts'
+import { PointReader } from './reader.ts'
 import { Recovery } from './recover.ts'
 import { caughtUp, type Engine, posted } from './site-routes.ts'
 
@@ -39,22 +43,28 @@ export function clientRoutes(engine: Engine): Route[] {
     {
       method: 'GET',
       path: BACKUPS_PATH,
-      answer: async exchange => exchange.send(backupsOf(records, await allApps(store), minuteMs)),
+      answer: async exchange => exchange.send(backupsOf(records, await allApps(store), minuteMs, Date.now())),
     },
     posted(
       '/machines',
       async (): Promise<MachineRow[]> =>
-        (await places.sites()).map(({ id, name, state, old }) => ({ id, name, state, old })),
+        (await places.sites()).map(({ id, name, state, old, lost }) => ({
+          id,
+          name,
+          state,
+          old,
+          ...(lost && { lost }),
+        })),
     ),
     posted<PolicyBody>('/policy', (_, body) => setPolicy(engine, body)),
     posted<{ offsite?: unknown }>('/kit', async (_, { offsite }, progress) => {
       const settings = await records.settings()
-      const place = offsite === undefined ? settings.offsite : checkOffsite(offsite)
+      const place = offsite === undefined ? settings.offsite : checkNewOffsite(offsite)
       if (offsite !== undefined) await tryOffsite(engine, place!, progress)
       return kitOf(settings.password, place)
     }),
     posted<{ offsite?: unknown }>('/offsite', (_, { offsite }) =>
-      setOffsite(engine, offsite === undefined ? undefined : checkOffsite(offsite)),
+      setOffsite(engine, offsite === undefined ? undefined : checkNewOffsite(offsite)),
     ),
     posted<RecoverBody>('/recover', (_, body, progress) =>
       recoveries.take(() =>
@@ -69,6 +79,7 @@ export function clientRoutes(engine: Engine): Route[] {
     posted<TransferBody>('/apps/*/move', (name, body) => planner.move(name, body)),
     ...exportRoutes(engine),
     posted('/apps/*/delete', name => deletePoints(engine, name)),
+    posted<{ app?: string }>('/delete-damaged', (_, { app }) => deleteDamaged(engine, app)),
   ]
   // A daemon that its socket has just started has not read the records yet.
   return routes.map(route => ({
@@ -89,11 +100,12 @@ function exportRoutes({ context, places, scratch }: Engine): Route[] {
       const point = pointIn(await catalogueOf(context, places, name, await places.sites()), name, word)
       if (!(await scratch.hasRoomFor(point)))
         throw new UserError(
-          `${context.machine.name} has no room to unpack ${sizeText(point.bytes)}`,
+          `${context.machine.name} has no room to unpack ${sizeText(roomFor(point))}`,
           'ask another machine by --tunnel',
         )
       progress(`unpacking point ${point.number} on ${context.machine.name}`)
-      const unpacked = await scratch.unpack(point.repository, point, progress)
+      await using reader = await PointReader.open(context, places, name, nameOf(point))
+      const unpacked = await reader.read(copy => scratch.unpack(copy.repository, copy, progress))
       scratch.offer(unpacked)
       return { id: unpacked.id }
     }),
@@ -151,7 +163,7 @@ async function tryOffsite(
   progress?: Progress,
 ): Promise<Repository | undefined> {
   await places.requireExtension()
-  const { generation } = await context.records.settings()
+  const { generation, isTrial, recovery, offsite: present } = await context.records.settings()
   const repository = await places.offsite(offsite, CLUSTER)
   const taken = new UserError(
     `${repository.access.place} has the backups of another cluster`,
@@ -162,6 +174,9 @@ async function tryOffsite(
     .wholePoints()
     .catch(error => Promise.reject(hasStatus(error, STATUS.password) ? taken : error))
   if ((points?.[0]?.generation ?? 0) > generation) throw taken
+  // A trial has the password of the real cluster, whose place may be spelt in many ways.
+  const isBorrowed = isTrial || (recovery?.isDetached && present?.url !== offsite.url)
+  if (isBorrowed && points !== undefined) throw taken
   return points === undefined ? repository : undefined
 }
 
@@ -174,8 +189,9 @@ async function setOffsite(engine: Engine, offsite: Offsite | undefined): Promise
       'take them over by fleetctl recover KIT',
     )
   if (offsite !== undefined) await (await tryOffsite(engine, offsite))?.init()
-  await records.change(({ offsite: _, isTrial: _trial, ...settings }) => ({
+  await records.change(({ offsite: _, isTrial: wasTrial, ...settings }) => ({
     ...settings,
+    ...(wasTrial && settings.recovery && { recovery: { ...settings.recovery, isDetached: true } }),
     ...(offsite && { offsite: { ...offsite, since: Date.now() } }),
   }))
 }
@@ -191,6 +207,7 @@ async function pointsOf({ context, places }: Engine, name: string): Promise<Poin
       name: shortName(point, points),
       bytes: point.bytes,
       places: point.places,
+      ...(point.damaged && { damaged: point.damaged }),
     })),
     notes,
     policy: { keep: keepText(keep), skip, pauseMs, ...(on && { on: on.name }), ...(pauses && { pauses }) },
@@ -206,7 +223,7 @@ async function backUp(
   const { store, fleet, records, minuteMs } = context
   const app = await store.read(name)
   if (app === undefined) throw new Refusal(404, 'there is no such app', 'fleetctl apps lists them')
-  const { home, made } = app.head
+  const { home, made } = withAppPaths(app.head, runningOf(app))
   if (home === undefined || made.length === 0) throw new UserError(`${name} has no data`)
   const machine = (await fleet.look()).machines.get(home.id)
   if (machine === undefined) throw new UserError(`${home.name} has the data of ${name}, and is unreachable`)
@@ -224,26 +241,5 @@ async function backUp(
   // This machine's copy may not have the two records yet.
   const fresh: Record<string, object> = { [`home.${name}`]: record, [`keeper.${name}`]: kept }
   const source = { get: (key: string) => fresh[key] ?? records.get(key as 'cluster'), apps: () => [name] }
-  return backupsOf(source as never, [app], minuteMs).apps[0]!
-}
-
-async function deletePoints({ context, places }: Engine, name: string): Promise<string[]> {
-  const { records } = context
-  await places.requireExtension()
-  const [sites, offsite] = [await places.sites(), writableOffsite(records)]
-  const { on, isDirect } = records.get(`home.${name}`) ?? {}
-  if (on !== undefined && !isDirect && sites.find(({ id }) => id === on.id)?.state === 'away')
-    throw new UserError(
-      `appd on its backup machine ${on.name} does not answer`,
-      'delete the points when it does',
-    )
-  const emptied: string[] = []
-  const repository = offsite && (await places.offsite(offsite, name))
-  const points = (await repository?.wholePoints()) && (await repository!.points())
-  // The copies on machines go first, since their machine would send them off-site again.
-  for (const site of sites.filter(({ repositories }) => repositories.includes(name)))
-    if (await places.ask(site, name, 'delete')) emptied.push(site.name)
-  if (points !== undefined) await repository!.forget(await repository!.points())
-  for (const key of [`keeper.${name}`, `home.${name}`] as const) await records.remove(key)
-  return points?.length ? [...emptied, OFFSITE] : emptied
+  return backupsOf(source as never, [app], minuteMs, Date.now()).apps[0]!
 }

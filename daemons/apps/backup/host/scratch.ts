@@ -3,12 +3,13 @@ import { mkdir, rm, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
 import { placeOf } from '#lib/apps/archive/manifest.ts'
 import type { AppManifest } from '#lib/apps/backup/manifest.ts'
-import type { Stored } from '#lib/apps/backup/points.ts'
+import { roomFor, type Stored } from '#lib/apps/backup/points.ts'
 import { CROWDED_PART, spareBytes } from '#lib/apps/backup/schedule.ts'
 import { namesIn } from '#lib/host/files.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context, Progress } from './context.ts'
 import { BACKUPS_FOLDER } from './places.ts'
+import { DamagedFiles } from './reader.ts'
 import type { Shelf } from './shelf.ts'
 import { RUN_FOLDER, runWorker } from './work.ts'
 
@@ -35,9 +36,9 @@ export class Scratch {
     this.#shelf = shelf
   }
 
-  /** A copy must not make this machine forget points. */
-  async hasRoomFor({ bytes }: Stored): Promise<boolean> {
-    return spareBytes(await this.#shelf.usage(), CROWDED_PART) > bytes
+  /** A copy must not make this machine refuse points. */
+  async hasRoomFor(point: Stored): Promise<boolean> {
+    return spareBytes(await this.#shelf.usage(), CROWDED_PART) > roomFor(point)
   }
 
   /** Returns a folder for passing files. */
@@ -67,9 +68,11 @@ export class Scratch {
       id: point.id,
       parts,
       isVerified: true,
+      onDamage: 'report' as const,
     }
     try {
-      await runWorker(this.#context, `scratch-${id}`, order, { progress })
+      const { lost } = await runWorker(this.#context, `scratch-${id}`, order, { progress })
+      if (lost !== undefined) throw new DamagedFiles(lost)
     } catch (error) {
       await remove()
       throw error

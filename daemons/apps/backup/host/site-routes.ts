@@ -13,10 +13,13 @@ import type { Route } from '../../api/host/server.ts'
 import { Refusal } from '../../api/refusal.ts'
 import { mountPointOf } from '../../data/host/disk.ts'
 import type { Incoming, Replacement } from '../../data/host/replace.ts'
+import { sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
+import { deleteDamagedHere } from './deletion.ts'
 import { jobOf } from './jobs.ts'
 import type { Keeper } from './keeper.ts'
 import type { Maker } from './maker.ts'
+import type { OldData } from './old-data.ts'
 import { CLUSTER, type Places, type SiteFacts } from './places.ts'
 import type { Scratch } from './scratch.ts'
 import type { Shelf } from './shelf.ts'
@@ -37,6 +40,7 @@ export interface Engine {
   tester: Tester
   transfers: Transfers
   replacement: Replacement
+  oldData?: OldData
 }
 
 /** `posted` returns a route that takes JSON and answers in lines. A `*` in its path is an app's name. */
@@ -49,7 +53,11 @@ export function posted<Body>(
     path: BACKUPS_PATH + path,
     async answer(exchange, name = '') {
       const body = await exchange.json()
-      if (path.includes('*') && !isAppName(name) && !(name === CLUSTER && path.endsWith('/open')))
+      if (
+        path.includes('*') &&
+        !isAppName(name) &&
+        !(name === CLUSTER && /\/(open|delete-damaged)$/.test(path))
+      )
         throw new Refusal(404, 'there is no such app', 'fleetctl backups lists them')
       if (typeof body !== 'object' || body === null) throw new Refusal(400, 'the body must be an object')
       await exchange.lines(async progress => (await work(name, body as Body, progress)) ?? {})
@@ -97,7 +105,7 @@ export function siteRoutes(engine: Engine): Route[] {
           context,
           () => keeper.apps().includes(name) && records.get(`home.${name}`)!.last!.number >= number,
         )
-        // A test that finds damage repairs what a copy would fail on.
+        // A test that finds damage heals what a copy would fail on.
         const copying = keeper.copy(name)
         await (isTested ? copying.catch(() => {}).then(() => tester.test(name, progress)) : copying).catch(
           error => {
@@ -110,10 +118,15 @@ export function siteRoutes(engine: Engine): Route[] {
     posted<{ from: Machine }>('/site/*/collect', async (name, { from }) => {
       const machine = (await fleet.look()).machines.get(from?.id)
       if (machine === undefined) throw new Refusal(409, 'that machine is not up')
-      await keeper.collect(name, machine)
+      return await keeper.collect(name, machine)
     }),
-    posted('/site/*/delete', name => keeper.turns.take(() => shelf.remove(name))),
+    posted('/site/*/delete', name => keeper.turns.take(() => keeper.remover.deleteRepository(name))),
+    posted('/site/*/delete-damaged', name => deleteDamagedHere(engine, name)),
+    posted<{ id: string }>('/site/*/hold', (name, { id }) => keeper.remover.holds.hold(name, `${id}`)),
+    posted<{ id: string }>('/site/*/release', async (_, { id }) => keeper.remover.holds.release(`${id}`)),
+    posted('/site/*/suspect', async name => tester.suspect(name)),
     posted<Incoming>('/site/*/refusals', (app, incoming) => replacement.refusals({ ...incoming, app })),
+    posted<{ keys: string[] }>('/site/*/shared', (name, { keys }) => sharedPaths(context.data, name, keys)),
     posted('/site/*/disks', name => disksOf(context, name)),
     posted<{ revision: number }>('/site/*/guard', (name, { revision }) => transfers.guard(name, revision)),
     posted<{ generation: number; step: Transfer['step'] }>('/site/*/transfer', (name, { generation, step }) =>
@@ -122,16 +135,30 @@ export function siteRoutes(engine: Engine): Route[] {
   ]
 }
 
-async function factsOf({ context, shelf, replacement }: Engine): Promise<SiteFacts> {
+async function factsOf({ context, shelf, replacement, oldData, transfers }: Engine): Promise<SiteFacts> {
   const old: SiteFacts['old'] = []
-  for (const app of await replacement.apps())
-    old.push(
-      ...(await replacement.oldData(app).catch(() => [])).map(({ path, isHeld }) => ({ app, path, isHeld })),
-    )
+  for (const app of await replacement.apps()) {
+    const apps = context.store.apps()
+    const isUndeployed = apps !== undefined && (apps.get(app)?.head.phase ?? 'removed') === 'removed'
+    for (const { path, isHeld, generation } of await replacement.oldData(app).catch(() => []))
+      old.push({
+        app,
+        path,
+        isHeld: isHeld && !oldData?.isDoubted(app, generation),
+        ...(isUndeployed && { isUndeployed }),
+      })
+  }
   if (!(await isThere(context.tools.marker)))
     return { state: 'lacking', usage: { usedBytes: 0, totalBytes: 0 }, repositories: [], old }
   const repositories = [...(await shelf.apps()), ...((await isThere(shelf.pathOf(CLUSTER))) ? [CLUSTER] : [])]
-  return { state: 'ready', usage: await shelf.usage(), repositories, old }
+  const lost = [...transfers.lost].filter(([, paths]) => paths.length > 0)
+  return {
+    state: 'ready',
+    usage: await shelf.usage(),
+    repositories,
+    old,
+    ...(lost.length > 0 && { lost: Object.fromEntries(lost) }),
+  }
 }
 
 async function pointNow(

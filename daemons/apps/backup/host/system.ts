@@ -4,8 +4,8 @@ import { unlessAbsent } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
 import type { BackupTools } from './context.ts'
 
-/** It is a little longer than a run of restic may take. */
-const WORK_MS_MAX = 25 * 3_600_000
+/** The longest that Node can wait, 24 days. The worker ends a restic that stands still, and none that works. */
+const WORK_MS_MAX = 2 ** 31 - 1
 /** The room of a snapshot of STATE is only borrowed. */
 const SNAPSHOT_STORE = '/state/snapshot.cow'
 

@@ -11,14 +11,15 @@ import type { ContainerRequest } from '../../docker/shapes.ts'
 import { Copies } from '../../units/host/copies.ts'
 import { Inside } from '../../units/host/kernel.ts'
 import { checkOutput, verdictOf } from '../../units/passed.ts'
-import { checkAndRepair } from '../restic/host/check.ts'
+import type { Scope } from '../restic/host/check.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import { isTriable, TRIAL_LABEL, trialOf } from '../trial.ts'
+import { checkAll } from './checks.ts'
 import type { Context, Progress } from './context.ts'
 import { getImage } from './images.ts'
 import { DAY_MINUTES, type Keeper } from './keeper.ts'
 import type { Scratch, Unpacked } from './scratch.ts'
-import { problemOf, reasonOf } from './work.ts'
+import { reasonOf } from './work.ts'
 
 const TEST_DAYS = 7
 /** Beyond its start period, a service gets this long to recover its data and pass. */
@@ -26,6 +27,8 @@ const PASS_MINUTES_MAX = 10
 /** A container without a check must run for so many looks. */
 const STEADY_LOOKS = 10
 const LOOKS_PER_MINUTE = 60
+/** A user's test waits this long for other readers, who keep it from healing. */
+const READERS_MINUTES_MAX = 2
 
 /** `Tester` checks the repositories of a backup machine daily, and tries a restore weekly. */
 export class Tester {
@@ -33,6 +36,8 @@ export class Tester {
   readonly #keeper: Keeper
   readonly #scratch: Scratch
   readonly #turns = new Turns()
+  /** The apps of which a point has failed to be read. */
+  readonly #suspects = new Set<string>()
   #isSwept = false
 
   constructor(context: Context, keeper: Keeper, scratch: Scratch) {
@@ -46,19 +51,35 @@ export class Tester {
     const isPast = (at: number, days: number): boolean => Math.abs(Date.now() - at) >= days * dayMs
     if (!this.#isSwept) await this.#turns.take(() => this.#sweep())
     for (const app of this.#keeper.apps()) {
+      // A restore needs the disk more, and nothing could be healed under it.
+      const isBusy = this.#keeper.remover.holds.isRead(app)
+      if (isBusy && this.#keeper.recordOf(app).test !== undefined) continue
       const isDue = (): boolean => {
         const { test } = this.#keeper.recordOf(app)
         return test === undefined || isPast(test.at, test.hasFailed ? 1 : TEST_DAYS)
       }
       if (isDue()) await this.#using(app, async () => void (isDue() && (await this.#test(app))))
-      if (isPast(this.#keeper.recordOf(app).checkedAt, 1))
+      const { checkedAt, damage } = this.#keeper.recordOf(app)
+      // The point that has read all files may have healed the older ones.
+      const isMended = damage !== undefined && damage.after >= 0 && this.#newest(app) > damage.after
+      if (!isBusy && this.#context.records.isFresh && this.#suspects.delete(app))
+        await this.#using(app, () => this.#check(app, 'all'))
+      else if (isPast(checkedAt, 1) || isMended)
         await this.#using(app, () => this.#check(app, Math.floor(Date.now() / dayMs)))
     }
   }
 
+  /** Has all of an app's repositories read at the next look. */
+  suspect(app: string): void {
+    if (this.#keeper.apps().includes(app)) this.#suspects.add(app)
+  }
+
   /** Tries the newest point now, and reads all of both repositories. */
   test(app: string, progress: Progress): Promise<void> {
+    const { minuteMs, signal } = this.#context
     return this.#using(app, async () => {
+      for (let looks = READERS_MINUTES_MAX * LOOKS_PER_MINUTE; looks > 0 && this.#mustWait(app); looks--)
+        await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)
       if (await this.#test(app, progress)) return
       progress('checking the repositories')
       await this.#check(app, 'all')
@@ -73,28 +94,30 @@ export class Tester {
     })
   }
 
-  /** `#check` leaves a place that does not answer to the trouble about overdue points. */
-  async #check(app: string, day: number | 'all'): Promise<void> {
-    const { records, log } = this.#context
-    const [findings, temporary] = [[] as string[], await this.#scratch.temporary()]
-    let isComplete = true
-    for (const repository of await this.#keeper.repositoriesOf(app))
-      try {
-        findings.push(...[(await checkAndRepair(repository, day, temporary)) ?? []].flat())
-      } catch (error) {
-        isComplete = false
-        log(`${app}: no check: ${reasonOf(error, this.#context)}`)
-      }
-    const [now, { damage: old }] = [Date.now(), this.#keeper.recordOf(app)]
-    const after = records.get(`home.${app}`)?.last?.number ?? 0
-    const damage =
-      findings.length > 0
-        ? { ...problemOf(old, findings.join('. ')), after, at: now }
-        : isComplete
-          ? undefined
-          : old
-    for (const finding of findings) log(`${app}: ${finding}`)
-    await this.#keeper.note(app, { checkedAt: now, damage })
+  #mustWait(app: string): boolean {
+    return this.#keeper.remover.holds.isRead(app) && !this.#context.signal.aborted
+  }
+
+  #newest(app: string): number {
+    return this.#context.records.get(`home.${app}`)?.last?.number ?? 0
+  }
+
+  async #check(app: string, scope: Scope): Promise<void> {
+    const keeper = this.#keeper
+    const { damage: old } = keeper.recordOf(app)
+    const order = {
+      name: app,
+      repositories: await keeper.repositoriesOf(app),
+      others: () => keeper.othersOf(app),
+      scope,
+    }
+    const damage = await checkAll(this.#context, keeper.remover, {
+      ...order,
+      old,
+      postpone: () => this.suspect(app),
+      newest: () => this.#newest(app),
+    })
+    await keeper.note(app, { checkedAt: Date.now(), damage })
   }
 
   /** `#test` tells whether it has checked the repositories, which it does if the point cannot be unpacked. */
@@ -109,8 +132,8 @@ export class Tester {
     let isUnpacked = false
     try {
       const [repository] = await this.#keeper.repositoriesOf(app)
-      const [point] = (await repository?.wholePoints()) ?? []
-      if (point === undefined) throw new UserError('the repository has no whole point')
+      const point = (await repository?.wholePoints())?.find(({ isDamaged }) => !isDamaged)
+      if (point === undefined) throw new UserError('the repository has no sound point')
       test.point = point.number
       progress?.(`unpacking point ${point.number} on ${machine.name}`)
       if (await this.#scratch.hasRoomFor(point)) {

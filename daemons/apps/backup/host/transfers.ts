@@ -2,22 +2,24 @@
 
 import { isWithin } from '#lib/apps/archive/manifest.ts'
 import type { AppManifest } from '#lib/apps/backup/manifest.ts'
-import { nameOf } from '#lib/apps/backup/points.ts'
+import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
 import type { Transfer } from '#lib/apps/head.ts'
+import { neededPaths } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
+import { printable } from '#lib/printable.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { Refusal } from '../../api/refusal.ts'
 import { dataOf, type Replacement } from '../../data/host/replace.ts'
 import { writersOf } from '../../docker/host/writers.ts'
-import { catalogueOf, pointIn } from './catalogue.ts'
 import type { Context } from './context.ts'
 import { getImage } from './images.ts'
 import { jobOf } from './jobs.ts'
 import type { Maker } from './maker.ts'
 import type { Places } from './places.ts'
+import { type Copy, DamagedFiles, PointReader } from './reader.ts'
 import { reasonOf, runWorker } from './work.ts'
 
 /** fleet may call a unit gone a moment before Docker has ended its container. */
@@ -31,6 +33,8 @@ interface Result {
 
 /** `Transfers` does the steps that the leader asks for. Each can be repeated, also while it runs. */
 export class Transfers {
+  /** By app, the files that its last restore on this machine has left out. */
+  readonly lost = new Map<string, string[]>()
   readonly #context: Context
   readonly #places: Places
   readonly #maker: Maker
@@ -111,44 +115,52 @@ export class Transfers {
 
   /** `#unpack` brings the transfer's point beside the data, over an earlier one if that is there. */
   async #unpack(app: AppState, isAsked: (app: AppState) => boolean): Promise<void> {
-    const { store } = this.#context
+    const { store, images, log } = this.#context
     const { name, head, revisions } = app
     const [word, target] = [head.transfer!.point!, revisions.get(head.target)!]
-    const point = pointIn(
-      await catalogueOf(this.#context, this.#places, name, await this.#places.sites(), word),
-      name,
-      word,
+    await using reader = await PointReader.open(this.#context, this.#places, name, word)
+    const [manifest, bytes] = await reader.read(
+      async copy => [await copy.repository.manifest<AppManifest>(copy.id), roomFor(copy)] as const,
     )
-    const { repository, id } = point
-    const manifest = await repository.manifest<AppManifest>(id)
     const incoming = {
       app: name,
       data: dataOf(manifest.data, target, manifest.revision),
       disks: manifest.disks,
-      bytes: point.bytes,
+      bytes,
+      needs: neededPaths(target, manifest.data),
+      shared: manifest.shared,
+      isAtHome: head.home?.id === head.newHome?.id,
     }
     if (head.transfer!.step === 'unpack') {
       const refusals = await this.#replacement.refusals(incoming, head.generation)
       if (refusals.length > 0) throw new UserError(refusals.join('; '))
       for (const { image, isAtHome } of target.services)
-        if (image.isSent || isAtHome) await getImage(this.#context, image, repository, id)
+        if (image.isSent)
+          await reader.read(({ repository, id }) => getImage(this.#context, image, repository, id))
+        else if (isAtHome) await images.fetch(image.reference)
     }
     const { parts, source } = await this.#replacement.prepare(incoming, head.generation!)
     const turnedBack = new AbortController()
+    const { signal } = turnedBack
     const unsubscribe = store.onChange(() => {
       const now = store.apps()?.get(name)
       if (now !== undefined && !isAsked(now)) turnedBack.abort(new UserError('the roll-out was rolled back'))
     })
-    const order = {
-      kind: 'unpack' as const,
-      access: repository.access,
-      id,
-      parts,
-      over: source?.split(' ')[1],
+    let over = source?.split(' ')[1]
+    const unpack = async ({ repository: { access }, id }: Copy, onDamage: 'report' | 'rename') => {
+      const order = { kind: 'unpack' as const, access, id, parts, over, onDamage }
+      // A try that fails leaves damaged files with the right size and time, so the next one must read them.
+      over = undefined
+      const { lost = [] } = await runWorker(this.#context, `unpack-${name}`, order, { signal })
+      if (lost.length > 0 && onDamage === 'report') throw new DamagedFiles(lost)
+      return { id, lost }
     }
-    await runWorker(this.#context, `unpack-${name}`, order, { signal: turnedBack.signal }).finally(
-      unsubscribe,
-    )
+    const settle = head.transfer!.allowsDamage ? (copy: Copy) => unpack(copy, 'rename') : undefined
+    const { id, lost } = await reader
+      .read(copy => unpack(copy, 'report'), { signal, settle })
+      .finally(unsubscribe)
+    this.lost.set(name, lost)
+    for (const path of lost) log(`${name}: ${printable(path)} is damaged in point ${word}, and is left out`)
     await this.#replacement.noteUnpacked(
       name,
       `${word} ${id}`,

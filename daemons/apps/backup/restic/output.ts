@@ -3,13 +3,22 @@
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 
-/** restic's exit statuses, and two of ours for a run that we end. */
-export const STATUS = { incomplete: 3, absent: 10, locked: 11, password: 12, silent: -1, full: -2 } as const
+/** restic's exit statuses, two of ours for a run that we end, and one for a snapshot that is not there. */
+export const STATUS = {
+  incomplete: 3,
+  absent: 10,
+  locked: 11,
+  password: 12,
+  silent: -1,
+  full: -2,
+  unknownId: -3,
+} as const
 
 const REASON_LENGTH_MAX = 300
 /** restic tries a request again for 15 minutes. These many take about 5 seconds and a minute. */
 const RETRIES_MAX = { opening: 3, later: 6 }
 const NETWORK = /dial tcp|timeout|deadline|EOF|connection|no such host|\(50[234]\)/i
+const UNKNOWN_ID = /failed to (load|find) snapshot|no matching ID/
 const SSH = 'subprocess ssh: '
 /** restic may end before it has passed on all of ssh's lines, so the first of its warning has to be enough. */
 const HOST_KEY = /^@{20}|^No \S+ host key is known|^Host key verification failed/
@@ -70,7 +79,7 @@ export class Complaints {
 
   /** @param place names the repository's machine or URL; `secrets` are cut from restic's words */
   failure(exit: number, place: string, secrets: readonly string[]): ResticError {
-    const status = this.#verdict ?? exit
+    const status = this.#verdict ?? (exit === 1 && UNKNOWN_ID.test(this.#fatal) ? STATUS.unknownId : exit)
     // restic only says that the connection was closed.
     if (this.#fatal.includes('unable to start the sftp session'))
       return new ResticError(STATUS.silent, `${place} cannot be reached: ${printable(this.#ssh)}`)

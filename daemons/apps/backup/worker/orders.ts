@@ -35,6 +35,8 @@ export interface Made {
   id: string
   at: number
   bytes: number
+  /** By its place in the point, the room that each datum takes on the disk. */
+  sizes?: Record<string, number>
   /** Why the app was paused; absent if it was not. */
   pauses?: string
 }
@@ -48,6 +50,8 @@ export interface UnpackOrder {
   /** The ID of the point that is unpacked there already. */
   over?: string | undefined
   isVerified?: boolean
+  /** Damaged files do not fail the order, and are named in its result. `rename` also takes their names from their remains. */
+  onDamage?: 'report' | 'rename'
 }
 
 export interface KeysOrder {
@@ -61,7 +65,8 @@ export type Order = { kind: 'points'; dockerSocket: string; points: PointOrder[]
 export interface Results {
   /** In the order of the points. */
   points: ((Made | Failed) & { tookMs: number })[]
-  unpack: object
+  /** `lost` has paths in the point. */
+  unpack: { lost?: string[] }
   /** Notes on what could not be read. */
   keys: string[]
 }

@@ -243,8 +243,18 @@ export class Replacement {
     return old.filter((_, at) => present[at])
   }
 
-  /** Does the chores of `choresOf`. @param headOf returns the present head, if etcd answers */
-  tend(app: string, headOf: () => Head | undefined, pointGeneration: number): Promise<void> {
+  /**
+   * Does the chores of `choresOf`.
+   *
+   * @param headOf returns the present head, if etcd answers
+   * @param isSound tells whether the point of the old data of a generation has just been read back
+   */
+  tend(
+    app: string,
+    headOf: () => Head | undefined,
+    pointGeneration: number,
+    isSound: (generation: number) => boolean = () => true,
+  ): Promise<void> {
     const { data, machine, runs, log } = this.#options
     return data.inTurn(app, async () => {
       const [ledger, head] = [await this.#ledgers.read(app), headOf()]
@@ -253,6 +263,7 @@ export class Replacement {
       if (discards) await this.#discard(app)
       if (setsAside && !(await runs(app))) await this.#retire(app, head.transferredIn!)
       for (const path of deletes) {
+        if (!ledger.old?.some(old => old.path === path && isSound(old.generation))) continue
         if (await isInUse(path, await data.neighbours.of(app))) continue
         await rm(path, { recursive: true, force: true })
         const now = await this.#ledgers.read(app)

@@ -20,6 +20,8 @@ export interface AppManifest {
   data: string[]
   /** By key, the mount point of its file system. */
   disks: Record<string, string>
+  /** The keys of the paths like /etc/letsencrypt that another app on the home had too. */
+  shared?: string[]
 }
 
 /** `ClusterManifest` describes a point of the cluster's keys. */

@@ -80,6 +80,17 @@ export function checkOffsite(value: unknown): Offsite {
   }
 }
 
+/** `checkNewOffsite` also refuses a login that expires. A place that is stored with one still opens. @throws UserError */
+export function checkNewOffsite(value: unknown): Offsite {
+  const offsite = checkOffsite(value)
+  if (offsite.variables.AWS_SESSION_TOKEN !== undefined)
+    throw new UserError(
+      'AWS_SESSION_TOKEN is set, so this login expires, and the backups and the kit would stop working with it',
+      'unset it, and use the keys of a user of the bucket',
+    )
+  return offsite
+}
+
 /** `kitOf` returns the kit of a cluster. */
 export function kitOf(password: string, offsite: Offsite | undefined): Kit {
   return { format: KIT_FORMAT, password, ...(offsite && { offsite: checkOffsite(offsite) }) }

@@ -5,16 +5,22 @@ import { DEFAULT_ARCH } from '../../architecture.ts'
 import { archOfMachine, hasMetadata } from '../../fleet/architecture.ts'
 import { isWithin } from '../archive/manifest.ts'
 import type { Head, Home, Transfer } from '../head.ts'
-import { lastMounts, mountsOf } from '../mounted.ts'
+import { appPathsOf, lastMounts, mountsOf, withAppPaths } from '../mounted.ts'
 import { clashes } from '../plan/ingress.ts'
 import { runningOf } from '../plan/plan.ts'
 import { keyOf, type Revision } from '../revision.ts'
 import { busyReason, headForDeploy } from '../rollout/begin.ts'
 import type { AppState, FleetView } from '../rollout/view.ts'
 import { overlaps } from '../translate/paths.ts'
+import { isAppPath } from '../translate/system.ts'
+import { tiesOf } from '../translate/ties.ts'
 import type { AppManifest } from './manifest.ts'
 import { nameOf, timeText } from './points.ts'
+import type { HomeRecord } from './records.ts'
 import type { Point, TransferPlan } from './shapes.ts'
+
+/** restic reads about a gigabyte in this time. */
+const MS_PER_GIGABYTE = 10_000
 
 export interface Scene {
   /** Absent if etcd does not know it, or no longer. */
@@ -26,6 +32,8 @@ export interface Scene {
   /** The highest generation of any point that is known. */
   generation: number
   now: number
+  /** What the app's home says about its last point. */
+  record?: Pick<HomeRecord, 'tookMs' | 'bytes'> | undefined
 }
 
 export interface Planned extends Pick<TransferPlan, 'lines' | 'notes' | 'refusals'> {
@@ -51,7 +59,7 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
   if (old !== undefined)
     lines.push(
       view.machines.has(old.id)
-        ? `${name} stops for a moment. Its present data on ${old.name} is kept as a point of its own.`
+        ? `${name} stops while its present data on ${old.name} is kept as a point of its own, which takes ${estimateOf(scene, 1)}.`
         : `${old.name} is unreachable. What was written after ${time} stays on its disk.`,
     )
   const notes = revision.data
@@ -59,8 +67,9 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
     .filter(key => !manifest.data.some(other => isWithin(key, other)))
     .map(key => {
       const stays = old?.id === home.id && app!.head.made.includes(key)
-      return `${key} is not in the point, and ${stays ? 'stays as it is' : 'starts empty'}`
+      return `${key} is not in the point, and ${stays || isAppPath(key) ? `stays as it is` : 'starts empty'}`
     })
+  notes.push(...neighbourNotes(scene, revision, manifest.data))
   const refusals = [
     ...(isDataOnly && running === undefined ? [`--data-only: ${name} has no revision. Leave it out`] : []),
     ...refusalsOf(scene, revision, manifest.data),
@@ -86,8 +95,8 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
 /** `planMove` gives a running app another home. */
 export function planMove(scene: Scene & { app: AppState }): Planned {
   const { app, home, view } = scene
-  const { name, head } = app
-  const [old, revision] = [head.home, app.revisions.get(head.good)]
+  const revision = app.revisions.get(app.head.good)
+  const [name, head, old] = [app.name, withAppPaths(app.head, revision), app.head.home]
   const refused = (why: string): Planned => ({ lines: [], notes: [], refusals: [why] })
   if (old === undefined || head.made.length === 0)
     return refused(`${name} has no data. fleetctl drain moves its services off a machine`)
@@ -102,11 +111,16 @@ export function planMove(scene: Scene & { app: AppState }): Planned {
   const lines = [
     `${name} moves from ${old.name} to ${home.name}, with all its data.`,
     ...(touched.length > 0
-      ? [`The data is copied first. Then ${touched.join(', ')} will stop for a moment.`]
+      ? [
+          `The data is copied first. Then ${touched.join(', ')} will stop while the changed files follow, which takes ${estimateOf(scene, 2)}.`,
+        ]
       : []),
   ]
   const unmanaged = lastMounts(app).filter(({ key }) => key.startsWith('/') && !head.made.includes(key))
-  const notes = [...new Set(unmanaged.map(({ key }) => `${key} belongs to ${old.name}, and stays there`))]
+  const notes = [
+    ...new Set(unmanaged.map(({ key }) => `${key} belongs to ${old.name}, and stays there`)),
+    ...neighbourNotes(scene, revision, head.made),
+  ]
   const refusals = refusalsOf(scene, revision, head.made)
   if (refusals.length > 0) return { lines, notes, refusals }
   return { lines, notes, refusals, head: begun(scene, revision, touched, { kind: 'move', step: 'copy' }) }
@@ -114,7 +128,29 @@ export function planMove(scene: Scene & { app: AppState }): Planned {
 
 /** `uncovered` names what services write that is in no point, because it is not on the home. */
 export function uncovered(revision: Revision): string[] {
-  return [...new Set(mountsOf(revision).flatMap(({ kind, key }) => (kind === 'unmanaged' ? key : [])))]
+  const keys = mountsOf(revision).flatMap(({ kind, key }) => (kind === 'unmanaged' ? key : []))
+  return [...new Set(keys)].filter(key => !appPathsOf(revision).includes(key))
+}
+
+/** `neighbourNotes` names what a transfer does not bring: things of one machine, and paths that apps share. */
+function neighbourNotes({ app, apps, home }: Scene, revision: Revision, keys: readonly string[]): string[] {
+  const { services } = revision
+  const old = app?.head.home
+  const things = services.flatMap(service =>
+    tiesOf(service, services)
+      .filter(({ thing, isGiven }) => service.isAtHome && old?.id !== home.id && isGiven && !isAppPath(thing))
+      .map(({ thing }) => `${service.name} needs ${thing}, and does not work unless ${home.name} has it`),
+  )
+  const shared = apps.flatMap(other => {
+    const { made, home: theirs } = withAppPaths(other.head, runningOf(other))
+    if (other.name === revision.app || theirs === undefined || ![home.id, old?.id].includes(theirs.id))
+      return []
+    const fate = theirs.id === home.id ? 'stays as it is there' : `${revision.app} gets a copy of its own`
+    return keys
+      .filter(key => isAppPath(key) && made.some(one => overlaps(one, key)))
+      .map(key => `${key} is also data of ${other.name} on ${theirs.name}, and ${fate}`)
+  })
+  return [...things, ...shared]
 }
 
 /** `fitsHome` tells whether a machine has the architecture and the metadata that the services with data ask for. */
@@ -123,6 +159,18 @@ export function fitsHome(
   metadata: Readonly<Record<string, string>>,
 ): boolean {
   return archOfMachine({ metadata }) === arch && hasMetadata(metadata, homeMetadata)
+}
+
+/**
+ * `estimateOf` goes by the last point, which has read the changed files too. Without one it reckons with all files.
+ *
+ * @param passes a move reads them, and then unpacks them
+ */
+function estimateOf({ record }: Scene, passes: number): string {
+  if (record?.bytes === undefined) return `about ${(passes * MS_PER_GIGABYTE) / 1000} s for each GB`
+  const minutes = (passes * (record.tookMs || (record.bytes / 1e9) * MS_PER_GIGABYTE)) / 60_000
+  if (minutes < 1) return 'less than a minute'
+  return `${record.tookMs ? 'about' : 'up to'} ${Math.max(2, Math.ceil(minutes))} minutes`
 }
 
 /** The generation rises at the start and again at the end, so that no two tries have the same. */
@@ -142,8 +190,8 @@ function begun(
   }
 }
 
-/** The number of a forgotten revision may stand for another by now, and so may the versions of its services. */
-function renumbered(revision: Revision, number: number): Revision {
+/** `renumbered` is for a revision whose number may stand for another by now, as may the versions of its services. */
+export function renumbered(revision: Revision, number: number): Revision {
   return { ...revision, number, services: revision.services.map(service => ({ ...service, since: number })) }
 }
 
@@ -155,7 +203,8 @@ function refusalsOf({ app, apps, view, home }: Scene, revision: Revision, keys: 
     )
     .flatMap(({ name, head }) =>
       keys
-        .filter(key => head.made.some(other => overlaps(other, key)))
+        // Apps may share a path like /etc/letsencrypt. The new home decides whether they have done so.
+        .filter(key => !isAppPath(key) && head.made.some(other => overlaps(other, key)))
         .map(key => `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export`),
     )
   const metadata = view.machines.get(home.id)?.metadata ?? {}

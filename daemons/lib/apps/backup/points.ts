@@ -3,6 +3,8 @@
 import type { Point } from './shapes.ts'
 
 export const WHOLE = 'whole'
+/** It begins the tag of a point that a check has found damaged. */
+export const DAMAGED = 'damaged='
 const CAUSES: readonly string[] = ['timer', 'user', 'deploy', 'restore', 'move']
 
 /** `Stored` is a point in one repository. Its copy in another has another `id`. */
@@ -13,11 +15,20 @@ export interface Stored extends Point {
   isWhole: boolean
   /** It is the remains of a damaged point of the same name. */
   isRepaired: boolean
+  /** The hash of its files, which is the same in each repository. */
+  tree?: string
+  /** Some of its files cannot be read in this repository. */
+  isDamaged?: boolean
+  /** The tags by which this snapshot says so. */
+  marks?: string[]
+  /** The room that its data took on the home, where holes take none. */
+  diskBytes?: number
 }
 
 interface Snapshot {
   id: string
   time: string
+  tree?: string
   tags?: string[]
   summary?: { total_bytes_processed?: number }
 }
@@ -29,22 +40,45 @@ export function tagsOf({ number, generation, revision, cause }: Omit<Point, 'at'
 
 /** `parsePoints` reads `restic snapshots --json`, newest first. Snapshots that a person has made are left out. */
 export function parsePoints(json: string): Stored[] {
-  const points = (JSON.parse(json) as Snapshot[]).flatMap(({ id, time, tags = [], summary }): Stored[] => {
-    const values = (name: string): string[] =>
-      tags.flatMap(tag => (tag.startsWith(`${name}=`) ? tag.slice(name.length + 1) : []))
-    // `recover` adds a second, higher generation.
-    const [number = -1, generation = -1, revision = -1] = ['number', 'generation', 'revision'].map(name =>
-      Math.max(...values(name).map(Number)),
-    )
-    if (![number, generation, revision].every(one => Number.isSafeInteger(one) && one >= 0)) return []
-    const cause = (values('cause').find(one => CAUSES.includes(one)) ?? 'timer') as Point['cause']
-    // `restic repair snapshots` cuts damaged files out, and keeps the other tags.
-    const isRepaired = tags.includes('repaired')
-    const isWhole = tags.includes(WHOLE) && !isRepaired
-    const bytes = summary?.total_bytes_processed ?? 0
-    return [{ id, number, generation, revision, cause, at: Date.parse(time), bytes, isWhole, isRepaired }]
-  })
-  return points.sort(newestFirst)
+  const points = (JSON.parse(json) as Snapshot[]).flatMap(
+    ({ id, time, tree, tags = [], summary }): Stored[] => {
+      const values = (name: string): string[] =>
+        tags.flatMap(tag => (tag.startsWith(`${name}=`) ? tag.slice(name.length + 1) : []))
+      // `recover` adds a second, higher generation.
+      const [number = -1, generation = -1, revision = -1] = ['number', 'generation', 'revision'].map(name =>
+        Math.max(...values(name).map(Number)),
+      )
+      if (![number, generation, revision].every(one => Number.isSafeInteger(one) && one >= 0)) return []
+      const cause = (values('cause').find(one => CAUSES.includes(one)) ?? 'timer') as Point['cause']
+      // `restic repair snapshots` cuts damaged files out, and keeps the other tags.
+      const isRepaired = tags.includes('repaired')
+      const isWhole = tags.includes(WHOLE) && !isRepaired
+      const bytes = summary?.total_bytes_processed ?? 0
+      const [marks, diskBytes] = [tags.filter(tag => tag.startsWith(DAMAGED)), Number(values('disk')[0])]
+      const more = {
+        ...(tree && { tree }),
+        ...(marks.length > 0 && { marks }),
+        ...(diskBytes >= 0 && { diskBytes }),
+      }
+      const at = Date.parse(time)
+      return [{ id, number, generation, revision, cause, at, bytes, isWhole, isRepaired, ...more }]
+    },
+  )
+  // Healing leaves a point with two snapshots of the same files.
+  const damaged = new Set(points.filter(({ marks }) => marks).map(nameOf))
+  return points
+    .map(point => (damaged.has(nameOf(point)) ? { ...point, isDamaged: true } : point))
+    .sort(newestFirst)
+}
+
+/** `roomFor` returns what a point needs when it is unpacked. */
+export function roomFor({ bytes, diskBytes = bytes }: Stored): number {
+  return Math.min(bytes, diskBytes)
+}
+
+/** `distinct` keeps the first snapshot of each point. */
+export function distinct<T extends Point>(points: readonly T[]): T[] {
+  return [...Map.groupBy(points, nameOf).values()].map(([first]) => first!)
 }
 
 /** `newestFirst` orders points. A former home that still runs has a lower generation, whatever its clock says. */

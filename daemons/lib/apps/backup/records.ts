@@ -30,12 +30,18 @@ export interface HomeRecord {
   parent?: string
   /** The size of the files in `last`. */
   bytes?: number
+  /** By the key of each datum in `last`, the room that it takes on the disk. */
+  sizes?: Record<string, number>
+  /** A datum has lost most of its `bytes` since the point of this name. */
+  shrunk?: Problem & { key: string; bytes: number; point: string }
   /** The start and the duration of the last try. A point that had to read all files counts as 0. */
   triedAt: number
   tookMs: number
   /** Tries that have failed in a row. */
   failures: number
   problem?: Problem
+  /** The backup machine had no room for the last try. */
+  isRefused?: boolean
   /** Why the last point had to pause the app; absent if it did not. */
   pauses?: string
   notes: string[]
@@ -49,18 +55,20 @@ export interface KeeperRecord {
   offsiteProblem?: Problem
   /** The last daily upkeep. */
   tidiedAt: number
+  /** Old points have not been removed since then. */
+  pruneProblem?: Problem
   checkedAt: number
   test?: RestoreTest
   /** The services that have ever passed a test. Only they can fail one. */
   proven: string[]
-  /** `after` is the number of the newest point at that time. The next one reads all files again. */
+  /** `after` is the number of the newest point at that time if the next one is to read all files again, and else -1. */
   damage?: Problem & { after: number; at: number }
   room?: Problem & { at: number }
 }
 
 /** `ClusterRecord` is about the points of the cluster's keys. */
 export interface ClusterRecord
-  extends Pick<KeeperRecord, 'offsite' | 'offsiteProblem' | 'tidiedAt' | 'damage'> {
+  extends Pick<KeeperRecord, 'offsite' | 'offsiteProblem' | 'tidiedAt' | 'pruneProblem' | 'damage'> {
   on?: Home
   last?: Point
   /** The apps and revisions that `last` has. */

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Random } from '../../../../test/lib/random.ts'
 import { findPoint, newestFirst, parsePoints, shortName, tagsOf } from './points.ts'
-import { expendable, missing, surplus } from './retention.ts'
+import { expendable, missing, surplus, surplusOf } from './retention.ts'
 import { policyOf } from './settings.ts'
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000]
@@ -46,19 +46,51 @@ t.test('whatever the clocks say, the newest two stay, and so do the last five be
     const guards = whole.filter(({ cause }) => cause === 'deploy' || cause === 'restore').slice(0, 5)
     const gone = surplus(points, { hours: 1, days: 0, weeks: 0, months: 0 })
     if (gone.some(one => [...whole.slice(0, 2), ...guards].includes(one))) return t.fail(`seed ${seed}`)
-    let left = points
-    for (let batch = expendable(left, keep); batch.length > 0; batch = expendable(left, keep))
-      left = without(left, batch)
-    if (`${numbers(left.filter(one => one.isWhole).sort(newestFirst))}` !== `${numbers(whole.slice(0, 2))}`)
-      return t.fail(`on a full disk, seed ${seed}`)
   }
   t.pass('300 histories')
 })
 
-t.test('a full disk costs the quarter-hourly points first', async t => {
+t.test('only the quarter-hourly points are expendable', async t => {
   const points = [0, 15, 30, 45, 60, 75, 90].map((minutes, at) => point(at + 1, START + minutes * MINUTE))
   t.strictSame(surplus(points, keep), [])
   t.strictSame(numbers(expendable(points, keep)), [1, 2, 3, 5])
+  t.strictSame(expendable(without(points, expendable(points, keep)), keep), [])
+})
+
+const daily = (count, more = {}) =>
+  Array.from({ length: count }, (_, at) => point(at + 1, START + at * DAY, more))
+const WEEK = { hours: 0, days: 7, weeks: 0, months: 0 }
+
+t.test('the last five points by hand stay, beside the five before deploys', async t => {
+  const points = daily(16).map(one => ({
+    ...one,
+    cause: one.number > 14 ? 'timer' : one.number % 2 ? 'user' : 'deploy',
+  }))
+  t.strictSame(numbers(surplus(points, { ...WEEK, days: 1 })), [1, 2, 3, 4])
+})
+
+t.test('a damaged point stays, and takes the place of no sound one', async t => {
+  const points = daily(12).map(one => ({ ...one, isDamaged: one.number > 9 }))
+  t.strictSame(numbers(surplus(points, WEEK)), [1, 2])
+})
+
+t.test("another generation's points push out none of the same days", async t => {
+  const real = daily(7)
+  const other = real.map(one => ({ ...one, generation: 2, at: one.at + HOUR }))
+  t.strictSame(surplus([...real, ...other], WEEK), [])
+})
+
+t.test('wrong dates push out no true point', async t => {
+  const [real, now] = [daily(7), START + 6 * DAY + HOUR]
+  for (const wrong of [at => START + (400 + at) * DAY, at => START + at * DAY + MINUTE]) {
+    const points = [...real, ...[0, 1, 2, 3, 4].map(at => point(8 + at, wrong(at)))]
+    t.strictSame(surplusOf(points, { keep: WEEK, now }), [])
+  }
+})
+
+t.test('two snapshots of one point count once', async t => {
+  const points = [...daily(3), point(3, START + 2 * DAY, { id: 'twin' })]
+  t.strictSame(numbers(surplus(points, { ...WEEK, days: 1 })), [1])
 })
 
 t.test('an unfinished point goes, unless it may be about to be tagged', async t => {

@@ -1,6 +1,6 @@
 // Which points are forgotten. restic's own rules go by the clock, which a former home or a wrong date would mislead.
 
-import { nameOf, newestFirst, type Stored } from './points.ts'
+import { distinct, nameOf, newestFirst, type Stored } from './points.ts'
 import type { Keep } from './settings.ts'
 
 const HOUR_MS = 3_600_000
@@ -8,7 +8,7 @@ const DAY_MS = 24 * HOUR_MS
 /** All points of this span before the newest one stay. */
 const RECENT_MS = 3 * HOUR_MS
 const NEWEST_KEPT = 2
-/** So many of the points before deploys and restores stay. */
+/** So many of the points before deploys and restores stay, and as many of those that the user has asked for. */
 const GUARDS_KEPT = 5
 /** 1 January 1970 was a Thursday, and weeks begin on Monday. */
 const WEEK_SHIFT_MS = 3 * DAY_MS
@@ -20,44 +20,79 @@ const PERIODS: Readonly<Record<keyof Keep, (at: number) => number>> = {
   months: at => new Date(at).getUTCFullYear() * 12 + new Date(at).getUTCMonth(),
 }
 
+export interface Retention {
+  keep: Keep
+  /** By the clock of the machine that forgets. The default is the time of the newest point. */
+  now?: number | undefined
+  /** The name of a point that stays in any case: the last one before its data shrank. */
+  pinned?: string | undefined
+  recentMs?: number
+}
+
 /** `surplus` returns the points that are not kept. Only periods with a point count, so a pause forgets nothing. */
 export function surplus<T extends Stored>(points: readonly T[], keep: Keep, recentMs = RECENT_MS): T[] {
-  const whole = points.filter(({ isWhole }) => isWhole).sort(newestFirst)
-  const [newest] = whole
-  const kept = new Set([
-    ...whole.slice(0, NEWEST_KEPT),
-    ...whole.filter(({ at }) => Math.abs(newest!.at - at) < recentMs),
-    ...whole.filter(({ cause }) => cause === 'deploy' || cause === 'restore').slice(0, GUARDS_KEPT),
-  ])
-  // The points of a move also have the data that the user has skipped.
-  const lasting = whole.filter(({ cause }) => cause !== 'move')
-  for (const [name, periodOf] of Object.entries(PERIODS)) {
-    const periods = [...Map.groupBy(lasting, ({ at }) => periodOf(at)).values()]
-    for (const [first] of periods.slice(0, keep[name as keyof Keep])) kept.add(first!)
-  }
-  const latestAt = Math.max(...points.map(({ at }) => at))
+  return surplusOf(points, { keep, recentMs })
+}
+
+/** `surplusOf` is `surplus` with all that a backup machine knows. */
+export function surplusOf<T extends Stored>(points: readonly T[], retention: Retention): T[] {
+  const { pinned, recentMs = RECENT_MS } = retention
+  const whole = distinct(points.filter(({ isWhole }) => isWhole).sort(newestFirst))
+  // A damaged point stays as long as a sound one would, and takes the place of none.
+  const sound = whole.filter(({ isDamaged }) => !isDamaged)
+  const kept = new Set([pinned, ...[...keptOf(whole, retention), ...keptOf(sound, retention)].map(nameOf)])
+  const [newest, latestAt] = [whole[0], Math.max(...points.map(({ at }) => at))]
   // An unfinished point that is newer than all whole ones may be tagged in a moment.
   const isUnderWay = (point: T): boolean =>
     (newest === undefined || newestFirst(point, newest) < 0) && latestAt - point.at < recentMs + 1
-  return points.filter(point => (point.isWhole ? !kept.has(point) : !isUnderWay(point)))
+  return points.filter(point => (point.isWhole ? !kept.has(nameOf(point)) : !isUnderWay(point)))
 }
 
-/** `expendable` returns the next points to forget on a full disk: the quarter-hourly ones, then the older half. */
+/** `expendable` returns the quarter-hourly points. appd does not ask: it forgets no point to make room. */
 export function expendable<T extends Stored>(points: readonly T[], keep: Keep): T[] {
-  const first = surplus(points, keep, 0)
-  if (first.length > 0) return first
-  const older = points
-    .filter(({ isWhole }) => isWhole)
-    .sort(newestFirst)
-    .slice(NEWEST_KEPT)
-  return older.slice(Math.floor(older.length / 2))
+  return surplus(points, keep, 0)
 }
 
 /** `missing` returns the whole points that a repository lacks and would keep, newest first. */
-export function missing(offered: readonly Stored[], present: readonly Stored[], keep: Keep): Stored[] {
+export function missing(
+  offered: readonly Stored[],
+  present: readonly Stored[],
+  keep: Keep,
+  more: Omit<Retention, 'keep'> = {},
+): Stored[] {
   const whole = present.filter(({ isWhole }) => isWhole)
   const names = new Set(whole.map(nameOf))
-  const fresh = offered.filter(point => !names.has(nameOf(point)))
-  const unwanted = new Set(surplus([...fresh, ...whole], keep))
+  const fresh = distinct(offered.filter(point => !names.has(nameOf(point))))
+  const unwanted = new Set(surplusOf([...fresh, ...whole], { ...more, keep }))
   return fresh.filter(point => !unwanted.has(point))
+}
+
+/** `keptOf` takes whole points, newest first. */
+function keptOf(whole: readonly Stored[], retention: Retention): Stored[] {
+  const newestAt = whole[0]?.at ?? 0
+  const { keep, now = newestAt, recentMs = RECENT_MS } = retention
+  const kept = [
+    ...whole.slice(0, NEWEST_KEPT),
+    ...whole.filter(({ at }) => Math.abs(newestAt - at) < recentMs || Math.abs(now - at) < recentMs),
+    ...whole.filter(({ cause }) => cause === 'deploy' || cause === 'restore').slice(0, GUARDS_KEPT),
+    ...whole.filter(({ cause }) => cause === 'user').slice(0, GUARDS_KEPT),
+  ]
+  // The points of a move also have the data that the user has skipped.
+  const lasting = whole.filter(({ cause }) => cause !== 'move')
+  for (const [name, periodOf] of Object.entries(PERIODS)) {
+    const count = keep[name as keyof Keep]
+    const periods = [...Map.groupBy(lasting, ({ at }) => periodOf(at)).values()]
+    kept.push(...periods.slice(0, count).map(([first]) => first!))
+    // By that count alone, a point with a wrong date would push a true one out, and so would the points of another
+    // generation, which have other data. So within the periods of the calendar, the last point of each stretch stays.
+    const endsStretch = (point: Stored, newer: Stored | undefined): boolean =>
+      newer?.generation !== point.generation || periodOf(newer.at) !== periodOf(point.at)
+    const isWithin = (age: number): boolean => age >= 0 && age < count
+    kept.push(
+      ...lasting.filter(
+        (point, at) => endsStretch(point, lasting[at - 1]) && isWithin(periodOf(now) - periodOf(point.at)),
+      ),
+    )
+  }
+  return kept
 }

@@ -11,9 +11,11 @@ const PAUSING_MINUTES = 60
 const REST_FACTOR = 5
 const OVERDUE_INTERVALS = 3
 const OVERDUE_MINUTES_MIN = 60
+/** Clocks that differ by less count as right. */
+const AHEAD_MS_MAX = 3_600_000
 /** A backup machine takes no more data when less than this part of its disk is free. */
 const FREE_PART_MIN = 0.2
-/** It begins to forget points a little earlier. */
+/** It warns a little earlier. */
 export const CROWDED_PART = 0.22
 /** With this much free, it has no trouble any more. */
 export const ROOMY_PART = 0.3
@@ -43,6 +45,11 @@ export function dueIn(record: HomeRecord, everyMs: number, minuteMs: number, now
 /** `graceOf` returns how long a place may go without a new point. */
 export function graceOf(everyMs: number, minuteMs: number): number {
   return Math.max(OVERDUE_INTERVALS * everyMs, OVERDUE_MINUTES_MIN * minuteMs)
+}
+
+/** `isAhead` tells whether a time comes from a clock that was wrong. It says nothing about the age of a point. */
+export function isAhead(at: number | undefined, now: number): boolean {
+  return at !== undefined && at > now + AHEAD_MS_MAX
 }
 
 /** `spareBytes` returns what a disk can take before less than `part` of it is free. */

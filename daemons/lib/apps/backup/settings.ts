@@ -40,7 +40,17 @@ export interface Settings {
   all: Policy
   apps: Record<string, Policy>
   /** The state of `recover`: the point that it reads, and the apps that it has not begun. */
-  recovery?: { point: number; left: string[]; hasKeys: boolean }
+  recovery?: {
+    point: number
+    left: string[]
+    hasKeys: boolean
+    /** By app, the name of the point that it was given, and the generation of that restore. */
+    read?: Record<string, { point: string; generation: number }>
+    /** It was a trial, and `--to` has ended that. The place that it has read is still another cluster's. */
+    isDetached?: boolean
+  }
+  /** By app, the last point of the trial from which this cluster has grown. None up to it goes off-site. */
+  drill?: Record<string, { generation: number; number: number }>
 }
 
 /** `PolicyChanges` holds the user's words. An empty one brings the default back. */

@@ -14,6 +14,7 @@
  *   POST /v1/backups/apps/APP/unpack      {point}, to {id}
  *   GET  /v1/backups/exports/ID           a tar of what was unpacked
  *   POST /v1/backups/apps/APP/delete      to the names of the places that had points
+ *   POST /v1/backups/delete-damaged       {app?}, to a line for each place that had damaged points
  */
 
 import type { Home } from '../head.ts'
@@ -74,8 +75,12 @@ export interface BackupRow {
     offsite?: Problem
     /** A check has found damage. */
     damage?: Problem
-    /** The backup machine has forgotten points early, or refuses new ones. */
+    /** The backup machine is nearly full, or refuses new points. */
     room?: Problem
+    /** Old points have not been removed for days. */
+    prune?: Problem
+    /** The data has lost most of its size. `point` is the last one before that. */
+    shrunk?: Problem & { point: string }
     /** Points take so long that they are made less often. */
     pace?: Problem
   }
@@ -96,7 +101,9 @@ export interface MachineRow extends Home {
   /** `older` is a release without backups. */
   state: 'ready' | 'lacking' | 'older' | 'away'
   /** Data that a restore or a move has set aside. */
-  old: { app: string; path: string; isHeld: boolean }[]
+  old: { app: string; path: string; isHeld: boolean; isUndeployed?: boolean }[]
+  /** By app, the files that its last restore on this machine has left out. */
+  lost?: Record<string, string[]>
 }
 
 export interface PolicyBody extends PolicyChanges {
@@ -105,8 +112,8 @@ export interface PolicyBody extends PolicyChanges {
 }
 
 export interface PointsBody {
-  /** The whole ones, newest first. `places` has names of machines, and `off-site`. */
-  points: (Point & { name: string; bytes: number; places: string[] })[]
+  /** The whole ones, newest first. `places` has names of machines, and `off-site`; `damaged` has some of these. */
+  points: (Point & { name: string; bytes: number; places: string[]; damaged?: string[] })[]
   /** The places that could not be read, with the reason. */
   notes: string[]
   /** `pauses` says why a point pauses the app, if it does. */
@@ -118,6 +125,8 @@ export interface TransferBody {
   home?: string
   point?: string
   isDataOnly?: boolean
+  /** Files that are damaged in every place are left out. */
+  allowsDamage?: boolean
   /** The `index` of the plan. With it the plan is carried out. */
   index?: number
 }
@@ -138,6 +147,8 @@ export interface RecoverBody {
   homes: Record<string, string>
   isTrial: boolean
   isPlan: boolean
+  /** The call before had `isStillTrial`. This one ends the trial with the points that were read then. */
+  isSequel?: boolean
 }
 
 export interface RecoveryBody {
@@ -149,4 +160,6 @@ export interface RecoveryBody {
   failures: string[]
   /** The things that are left for the user. */
   todo: string[]
+  /** The trial's apps get newer data first. Another call takes the place over when they have it. */
+  isStillTrial?: boolean
 }

@@ -137,3 +137,19 @@ t.test('off-site places', async t => {
   t.strictSame(checkKit(JSON.parse(JSON.stringify(kit))), kit)
   t.throws(() => checkKit({ ...kit, format: 2 }), /the kit has format 2/)
 })
+
+t.test('a point that is dated ahead hides no failure', async t => {
+  const ahead = record({ last: point(1e6), failures: 9, problem: { since: 0, why: 'it fails' } })
+  t.strictSame(troublesAt(61, { 'home.blog': record({ last: point(1e6) }), 'home.shop': ahead }), [
+    'the backup of blog is overdue: its last point is dated in the future. Check the clocks of the machines',
+    'the backup of shop is overdue: it fails',
+  ])
+  const records = { settings: { since: 1e6 * MINUTE, all: {}, apps: {} }, 'home.shop': record() }
+  const shop = {
+    name: 'shop',
+    head: { phase: 'running', home: HOME, made: ['volume db'] },
+    revisions: new Map(),
+  }
+  const { apps } = backupsOf({ get: name => records[name], apps: () => ['shop'] }, [shop], MINUTE, 0)
+  t.equal(apps[0].overdueAt, 60 * MINUTE, 'nor does a setting that is')
+})

@@ -1,11 +1,14 @@
+import { withAppPaths } from '../mounted.ts'
 import type { AppState } from '../rollout/view.ts'
 import { shownUrl } from './offsite.ts'
-import { NO_KEEPER, type RecordSource, writableOffsite } from './records.ts'
-import { everyOf, graceOf, paceOf } from './schedule.ts'
+import { type HomeRecord, NO_KEEPER, type RecordSource, writableOffsite } from './records.ts'
+import { everyOf, graceOf, isAhead, paceOf } from './schedule.ts'
 import { policyOf, type Settings } from './settings.ts'
-import type { BackupRow, BackupsBody, Point } from './shapes.ts'
+import type { BackupRow, BackupsBody, Point, Problem } from './shapes.ts'
 
 export const CLUSTER_MINUTES = 60
+/** A place may be away for a day or two, and loses nothing by being pruned later. */
+const UNPRUNED_MINUTES_MAX = 3 * 24 * 60
 const TAKEN =
   'another cluster has been recovered from this place, so this one writes there no more. Choose another by --to'
 
@@ -13,12 +16,18 @@ interface Scene {
   records: RecordSource
   settings: Settings | undefined
   minuteMs: number
+  now: number
 }
 
 /** `backupsOf` describes the backups of all apps that have data or points. It asks no machine. */
-export function backupsOf(records: RecordSource, apps: readonly AppState[], minuteMs: number): BackupsBody {
+export function backupsOf(
+  records: RecordSource,
+  apps: readonly AppState[],
+  minuteMs: number,
+  now = Number.POSITIVE_INFINITY,
+): BackupsBody {
   const settings = records.get('settings')
-  const scene = { records, settings, minuteMs }
+  const scene = { records, settings, minuteMs, now }
   const names = new Set([
     ...apps.flatMap(app => (app.head.made.length > 0 ? app.name : [])),
     ...records.apps(),
@@ -40,7 +49,8 @@ export function backupsOf(records: RecordSource, apps: readonly AppState[], minu
 function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRow {
   const { records, settings, minuteMs } = scene
   const [record, kept = NO_KEEPER] = [records.get(`home.${name}`), records.get(`keeper.${name}`)]
-  const { home, made = [], phase = 'removed', good = 0, target = 0 } = app?.head ?? {}
+  const { home, phase = 'removed', good = 0, target = 0 } = app?.head ?? {}
+  const made = app ? withAppPaths(app.head, app.revisions.get(good || target)).made : []
   const isLive = settings !== undefined && made.length > 0 && !phase.startsWith('remov')
   const everyMs = isLive ? everyOf(policyOf(settings, name), record, minuteMs) : 0
   const paceMs = record?.failures === 0 ? paceOf(record) : 0
@@ -63,10 +73,12 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
     test: kept.test,
     ...dues,
     problems: defined({
-      point: everyMs > 0 && lack !== undefined ? { since, why: lack } : record?.problem,
+      point: everyMs > 0 && lack !== undefined ? { since, why: lack } : isLive ? record?.problem : undefined,
       offsite: offsiteProblem(kept.offsiteProblem, scene),
       damage: kept.damage && { since: kept.damage.since, why: kept.damage.why },
       room: kept.room && { since: kept.room.since, why: kept.room.why },
+      prune: pruneProblem(kept.pruneProblem, scene),
+      shrunk: isLive ? shrunkOf(record) : undefined,
       pace: everyMs > 0 && paceMs > everyMs ? { since: record!.triedAt, why: slow } : undefined,
     }),
     notes: phase.startsWith('remov')
@@ -91,6 +103,7 @@ function clusterRow(settings: Settings, hasApps: boolean, scene: Scene): BackupR
       point: record?.problem,
       offsite: offsiteProblem(record?.offsiteProblem, scene),
       damage: record?.damage && { since: record.damage.since, why: record.damage.why },
+      prune: pruneProblem(record?.pruneProblem, scene),
     }),
     notes: record?.notes ?? [],
   })
@@ -101,20 +114,33 @@ function duesOf(
   graceMs: number,
   last: Point | undefined,
   offsite: Point | undefined,
-  { settings, records }: Scene,
+  { settings, records, now }: Scene,
 ): Pick<BackupRow, 'overdueAt' | 'offsiteOverdueAt'> {
-  const since = Math.max(start, settings?.since ?? 0)
-  const overdueAt = Math.max(since, last?.at ?? 0) + graceMs
+  const latest = (...times: (number | undefined)[]): number =>
+    Math.max(0, ...times.flatMap(at => (at === undefined || isAhead(at, now) ? [] : at)))
+  const since = latest(start, settings?.since)
+  const overdueAt = latest(since, last?.at) + graceMs
   const place = settings?.isTrial ? undefined : settings?.offsite
   if (place === undefined) return { overdueAt }
   const isTaken = writableOffsite(records) === undefined
-  const from = Math.max(since, place.since, offsite?.at ?? 0)
+  const from = latest(since, place.since, offsite?.at)
   return { overdueAt, offsiteOverdueAt: isTaken ? from : from + graceMs }
 }
 
 function offsiteProblem(problem: BackupRow['problems']['offsite'], { records, settings }: Scene) {
   if (settings?.offsite === undefined || settings.isTrial) return undefined
   return writableOffsite(records) === undefined ? { since: settings.offsite.since, why: TAKEN } : problem
+}
+
+function pruneProblem(problem: Problem | undefined, { minuteMs, now }: Scene): Problem | undefined {
+  return problem !== undefined && now - problem.since >= UNPRUNED_MINUTES_MAX * minuteMs ? problem : undefined
+}
+
+function shrunkOf(record: HomeRecord | undefined): BackupRow['problems']['shrunk'] {
+  const { shrunk, generation } = record ?? {}
+  return shrunk && record?.last?.generation === generation
+    ? { since: shrunk.since, why: shrunk.why, point: shrunk.point }
+    : undefined
 }
 
 /** A copy in an earlier off-site place does not count. */

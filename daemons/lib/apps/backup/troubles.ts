@@ -1,4 +1,7 @@
+import { isAhead } from './schedule.ts'
 import type { BackupRow, BackupsBody, Problem } from './shapes.ts'
+
+const AHEAD = 'its last point is dated in the future. Check the clocks of the machines'
 
 export interface BackupTrouble {
   /** It stays the same while the trouble lasts. */
@@ -18,14 +21,22 @@ export function backupTroubles({ apps, cluster }: BackupsBody, now: number): Bac
 
 /** `isOverdue` tells whether either place has had no new point for too long. */
 export function isOverdue(row: BackupRow, now: number): boolean {
-  return isPast(row.overdueAt, now) || isPast(row.offsiteOverdueAt, now)
+  return isLate(row, now) || isLateOffsite(row, now)
+}
+
+function isLate({ overdueAt, last }: BackupRow, now: number): boolean {
+  return overdueAt !== undefined && (now >= overdueAt || isAhead(last?.at, now))
+}
+
+function isLateOffsite({ offsiteOverdueAt, offsite }: BackupRow, now: number): boolean {
+  return offsiteOverdueAt !== undefined && (now >= offsiteOverdueAt || isAhead(offsite?.at, now))
 }
 
 function roomTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] {
   const crowded = rows.filter(({ problems }) => problems.room !== undefined)
   return [...Map.groupBy(crowded, ({ on }) => on?.name ?? '')].map(([machine, group]) => ({
     key: `backup room ${machine}`,
-    level: group.some(row => isPast(row.overdueAt, now)) ? 'bad' : 'warn',
+    level: group.some(row => isLate(row, now)) ? 'bad' : 'warn',
     what: `${machine} has too little room for the backups of ${namesOf(group)}`,
     ...group[0]!.problems.room!,
     command: 'fleetctl backups',
@@ -34,10 +45,10 @@ function roomTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] 
 
 function offsiteTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] {
   // A point that was never made cannot be copied, and has a trouble of its own.
-  const late = rows.filter(row => isPast(row.offsiteOverdueAt, now) && !isPast(row.overdueAt, now))
+  const late = rows.filter(row => isLateOffsite(row, now) && !isLate(row, now))
   if (late.length === 0) return []
   const why = late.find(row => row.problems.offsite)?.problems.offsite?.why ?? 'no copy has arrived'
-  const since = Math.min(...late.map(row => row.offsiteOverdueAt!))
+  const since = Math.min(now, ...late.map(row => row.offsiteOverdueAt!))
   const what = `the off-site backups of ${namesOf(late)} are overdue`
   return [{ key: 'backup offsite', level: 'bad', what, why, since, command: 'fleetctl backups' }]
 }
@@ -47,10 +58,13 @@ function own(row: BackupRow, now: number): BackupTrouble[] {
   const command = row.home === undefined ? 'fleetctl backups' : `fleetctl backups ${name}`
   const trouble = (kind: string, level: 'bad' | 'warn', what: string, problem: Problem | undefined) =>
     problem === undefined ? [] : [{ key: `backup ${kind} ${name}`, level, what, ...problem, command }]
+  const why = problems.point?.why ?? (isAhead(row.last?.at, now) ? AHEAD : 'no point has been made')
   const late =
-    isPast(overdueAt, now) && problems.room === undefined
-      ? { since: overdueAt!, why: problems.point?.why ?? 'no point has been made' }
-      : undefined
+    isLate(row, now) && problems.room === undefined ? { since: Math.min(now, overdueAt!), why } : undefined
+  const shrunk = problems.shrunk && {
+    since: problems.shrunk.since,
+    why: `${problems.shrunk.why}. If that is a mistake: fleetctl restore ${name} ${problems.shrunk.point}`,
+  }
   const failed = test?.hasFailed ? { since: test.at, why: test.why ?? '' } : undefined
   return [
     ...trouble('overdue', 'bad', `the backup of ${name} is overdue`, late),
@@ -63,11 +77,9 @@ function own(row: BackupRow, now: number): BackupTrouble[] {
       problems.damage ? undefined : failed,
     ),
     ...trouble('pace', 'warn', `${name} is backed up less often than it should be`, problems.pace),
+    ...trouble('shrunk', 'warn', `the data of ${name} has lost most of its size`, shrunk),
+    ...trouble('prune', 'warn', `old points of ${name} are not being removed`, problems.prune),
   ]
-}
-
-function isPast(time: number | undefined, now: number): boolean {
-  return time !== undefined && now >= time
 }
 
 function namesOf(rows: readonly BackupRow[]): string {

@@ -2,18 +2,19 @@ import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import type { Readable } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { finished } from 'node:stream/promises'
 import {
   type AppManifest,
   type ClusterManifest,
   decodeManifest,
   POINT_FILE,
 } from '#lib/apps/backup/manifest.ts'
-import { parsePoints, type Stored, WHOLE } from '#lib/apps/backup/points.ts'
+import { nameOf, parsePoints, type Stored, WHOLE } from '#lib/apps/backup/points.ts'
 import { errorCode, UserError } from '#lib/errors.ts'
-import { Complaints, hasStatus, jsonOf, STATUS } from '../output.ts'
+import { lossesIn } from '../damage.ts'
+import { Complaints, hasStatus, jsonOf, ResticError, STATUS } from '../output.ts'
+import { STALL_MS_MAX, watchWork } from './stall.ts'
 
-/** The first point of a terabyte may take this long. */
-const RUN_MS_MAX = 24 * 3_600_000
 /** restic removes its lock at SIGTERM, if the place answers. */
 const ENDING_MS_MAX = 10_000
 /** The daily pruning locks a repository. */
@@ -39,13 +40,26 @@ export interface RunOptions {
   accepted?: readonly number[]
   /** Gets a number from 0 to 1. */
   progress?: ((done: number) => void) | undefined
+  /** Gets each line of errors that is JSON. */
+  complained?(message: Message): void
   /** Takes the output, in place of the messages that `run` returns. */
   read?(output: Readable): Promise<void>
 }
 
 type Message = Record<string, unknown>
 
-/** `Repository` runs restic. Readers take no lock, so that they never keep a new point from being tagged. */
+interface Snapshot {
+  id: string
+  time: string
+  tree: string
+  original?: string
+  tags?: string[]
+}
+
+/**
+ * `Repository` runs restic. Readers take no lock, so that they never keep a new point from being tagged.
+ * `copy`, `forget` and `tag` end with 0 also when they have failed, so the list of snapshots decides.
+ */
 export class Repository {
   readonly access: Access
   readonly #words: readonly string[]
@@ -58,7 +72,7 @@ export class Repository {
 
   /** Returns all points, newest first. */
   async points(): Promise<Stored[]> {
-    return parsePoints(await this.#text(['snapshots', '--no-lock']))
+    return parsePoints(await this.text(['snapshots', '--no-lock']))
   }
 
   /** Returns the whole points, or undefined if there is no repository. */
@@ -70,7 +84,7 @@ export class Repository {
   }
 
   async manifest<T extends AppManifest | ClusterManifest>(id: string): Promise<T> {
-    return decodeManifest<T>(await this.#text(['dump', '--no-lock', id, `/${POINT_FILE}`]))
+    return decodeManifest<T>(await this.text(['dump', '--no-lock', id, `/${POINT_FILE}`]))
   }
 
   /** Gives a file of a point to a reader. */
@@ -83,27 +97,97 @@ export class Repository {
     await this.run(['init', ...(like ? ['--copy-chunker-params'] : [])], { from: like })
   }
 
-  async copyFrom(from: Repository, points: readonly Stored[]): Promise<void> {
-    // For `copy` this flag concerns the source only.
-    for (const ids of batches(points)) await this.locking(['copy', '--no-lock', ...ids], { from })
+  /** Returns the IDs of all files of snapshots, whether they can be read or not. */
+  async snapshotIds(): Promise<string[]> {
+    return (await this.text(['list', '--no-lock', 'snapshots'])).match(/^[0-9a-f]{64}$/gm) ?? []
   }
 
-  /** Forgets points, and frees the room that no other uses. */
-  async forget(points: readonly Stored[]): Promise<void> {
+  /** Returns the IDs of the snapshots that `points` passes over in silence, because their files are damaged. */
+  async unreadable(): Promise<string[]> {
+    const [before, listed] = [
+      await this.snapshotIds(),
+      new Set((await this.#snapshots()).map(({ id }) => id)),
+    ]
+    // One that was tagged in between has another ID by now.
+    return (await this.snapshotIds()).filter(id => before.includes(id) && !listed.has(id))
+  }
+
+  /** Returns the paths that the index lacks, by the start of a snapshot's ID. It reads no data. */
+  async losses(...ids: string[]): Promise<Map<string, string[]>> {
+    return lossesIn(await this.text(['repair', 'snapshots', '--dry-run', '--no-lock', ...ids]))
+  }
+
+  /** Reads all files of a point, or one, against their hashes. @throws ResticError */
+  async readBack(id: string, path = '/'): Promise<void> {
+    await this.dump(id, path, output => finished(output.resume()))
+  }
+
+  /** @throws UserError if a point has not arrived */
+  async copyFrom(from: Repository, points: readonly Stored[]): Promise<void> {
+    if (points.length === 0) return
+    // For `copy` this flag concerns the source only.
+    for (const ids of batches(points)) await this.locking(['copy', '--no-lock', ...ids], { from })
+    const arrived = new Set((await this.wholePoints())?.map(nameOf))
+    const lost = points.find(point => point.isWhole && !arrived.has(nameOf(point)))
+    if (lost !== undefined)
+      throw new UserError(`point ${lost.number} has not arrived at ${this.access.place}`)
+  }
+
+  /** Copies what can be copied, and returns the first failure. restic itself stops at a damaged point. */
+  async copyEach(from: Repository, points: readonly Stored[]): Promise<UserError | undefined> {
+    const failureOf = (some: readonly Stored[]) =>
+      this.copyFrom(from, some).then(
+        () => undefined,
+        error => (error instanceof UserError ? error : Promise.reject(error)),
+      )
+    const isOfPlace = (error: unknown): boolean => error instanceof ResticError && error.status !== 1
+    const failure = await failureOf(points)
+    if (failure === undefined || points.length === 1 || isOfPlace(failure)) return failure
+    let first: UserError | undefined
+    for (const point of points) {
+      const own = await failureOf([point])
+      first ??= own
+      if (isOfPlace(own)) break
+    }
+    return first
+  }
+
+  /** Forgets points, and frees the room that no other uses. Only `Remover` calls it. @throws UserError */
+  async forget(points: readonly Pick<Stored, 'id'>[]): Promise<void> {
     for (const ids of batches(points)) await this.locking(['forget', ...ids])
+    const left = new Set(points.length > 0 ? await this.snapshotIds() : [])
+    if (points.some(({ id }) => left.has(id))) throw new UserError(`${this.access.place} refuses to delete`)
     await this.locking(['prune'])
   }
 
-  /** Adds a tag, and returns the snapshot's new ID. */
-  async tag(id: string, tag = WHOLE): Promise<string> {
-    const args = ['tag', '--add', tag, id]
+  /** Adds tags, and returns the snapshot's new ID. @throws UserError */
+  async tag(id: string, tag = WHOLE, more: readonly string[] = []): Promise<string> {
+    const args = ['tag', '--add', [tag, ...more].join(), id]
     const messages = await this.run(args).catch(async error => {
       if (!hasStatus(error, STATUS.locked)) throw error
       // A home that died leaves a shared lock for half an hour. While there is one, nothing is being pruned.
       if (!error.message.includes('exclusively')) await this.run(['unlock', '--remove-all'])
       return await this.locking(args)
     })
-    return String(messages.find(message => message.new_snapshot_id)?.new_snapshot_id ?? id)
+    const [said, all] = [
+      messages.find(message => message.new_snapshot_id)?.new_snapshot_id,
+      await this.#snapshots(),
+    ]
+    // A place that deletes nothing has the old snapshot beside the new one, which restic then does not name.
+    const old = all.find(one => one.id === id)
+    const isIt = (one: Snapshot): boolean =>
+      one.id === said || one.original === id || (one.tree === old?.tree && one.time === old?.time)
+    const tagged = all.find(one => one.tags?.includes(tag) && isIt(one))
+    if (tagged === undefined) throw new UserError(`${this.access.place} has not stored the tag ${tag}`)
+    return tagged.id
+  }
+
+  /** Changes the tags of snapshots, which so get other IDs. Only `Remover` calls it. @throws UserError */
+  async retag(points: readonly Stored[], flag: '--add' | '--remove', tags: readonly string[]): Promise<void> {
+    for (const ids of batches(points)) await this.locking(['tag', flag, tags.join(), ...ids])
+    const left = new Set(await this.snapshotIds())
+    if (points.some(({ id }) => left.has(id)))
+      throw new UserError(`${this.access.place} refuses to change a snapshot`)
   }
 
   /** Runs a command that needs a lock. It removes those of dead processes, and waits for others. */
@@ -119,7 +203,7 @@ export class Repository {
 
   /** Returns the messages of `--json`. @throws ResticError */
   async run(args: readonly string[], options: RunOptions = {}): Promise<Message[]> {
-    const { from, cwd, signal, accepted = [], progress, read } = options
+    const { from, cwd, signal, accepted = [], progress, complained, read } = options
     signal?.throwIfAborted()
     const env = { PATH: process.env.PATH ?? '', ...ENVIRONMENT, ...from?.access.env, ...this.access.env }
     const source = from && {
@@ -137,11 +221,13 @@ export class Repository {
       child.kill('SIGTERM')
       setTimeout(() => child.kill('SIGKILL'), ENDING_MS_MAX).unref()
     }
-    const timer = setTimeout(end, RUN_MS_MAX)
+    using standstill = watchWork(child.pid)
+    standstill.signal.addEventListener('abort', end)
     signal?.addEventListener('abort', end)
     const [complaints, messages] = [new Complaints(), [] as Message[]]
     createInterface({ input: child.stderr }).on('line', line => {
       complaints.hear(line)
+      complained?.(jsonOf(line) ?? {})
       if (complaints.isHopeless && !child.killed) end()
     })
     const hear = (line: string): void => {
@@ -158,28 +244,34 @@ export class Repository {
     const status = await new Promise<number>((resolve, reject) => {
       child.on('close', code => resolve(code ?? 1))
       child.on('error', error => reject(new UserError(`cannot start restic (${errorCode(error)})`)))
-    }).finally(() => {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', end)
-    })
+    }).finally(() => signal?.removeEventListener('abort', end))
     await reading
     if (status === 0 || (accepted.includes(status) && !child.killed))
       return readFailure === undefined ? messages : Promise.reject(readFailure)
     signal?.throwIfAborted()
+    if (standstill.signal.aborted)
+      throw new UserError(
+        `restic on ${this.access.place} has done no work for ${STALL_MS_MAX / 60_000} minutes`,
+      )
     const secrets = Object.entries(env).flatMap(([name, value]) =>
       /PASSWORD|SECRET|TOKEN/.test(name) ? value : [],
     )
     throw complaints.failure(status, this.access.place, secrets)
   }
 
-  async #text(args: readonly string[]): Promise<string> {
+  /** Returns what a command prints. */
+  async text(args: readonly string[]): Promise<string> {
     const output: string[] = []
     await this.run(args, { read: async stream => void output.push(await text(stream)) })
     return output.join('')
   }
+
+  async #snapshots(): Promise<Snapshot[]> {
+    return JSON.parse(await this.text(['snapshots', '--no-lock']))
+  }
 }
 
-function batches(points: readonly Stored[]): string[][] {
+function batches(points: readonly Pick<Stored, 'id'>[]): string[][] {
   return Array.from({ length: Math.ceil(points.length / IDS_PER_RUN) }, (_, at) =>
     points.slice(at * IDS_PER_RUN, (at + 1) * IDS_PER_RUN).map(({ id }) => id),
   )

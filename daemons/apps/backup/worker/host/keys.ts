@@ -43,10 +43,9 @@ export async function saveKeys({ etcd, folder }: KeysOrder): Promise<string[]> {
     } catch (error) {
       // An etcd may lack one API, and fleet's user may not read all keys. Any other failure fails the point.
       if (!(error instanceof CopyError)) throw error
-      if (/ refuses \(/.test(error.message))
+      if (error.kind === 'refused')
         notes.push(`fleet's user cannot read all keys of v${api}, so they are left out`)
-      else if (!/ does not speak v/.test(error.message))
-        throw new UserError(`etcd cannot be read: ${error.message}`)
+      else if (error.kind !== 'other API') throw new UserError(`etcd cannot be read: ${error.message}`)
     } finally {
       source.close()
     }

@@ -3,9 +3,10 @@
 import { mkdir, stat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { IMAGES_FOLDER, POINT_FILE } from '#lib/apps/backup/manifest.ts'
+import { WHOLE } from '#lib/apps/backup/points.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
-import { runTool } from '#lib/host/run.ts'
+import { runTool, tryTool } from '#lib/host/run.ts'
 import { Repository, type RunOptions } from '../../restic/host/repository.ts'
 import { ResticError, STATUS } from '../../restic/output.ts'
 import { prepareSnapshot, type StateSnapshot } from '../../snapshot/host/snapshot.ts'
@@ -14,13 +15,16 @@ import { whilePaused } from './pause.ts'
 
 /** File times are coarser than the clock. */
 const CLOCK_SLACK_MS = 1_000
-const WALK_MS_MAX = 6 * 3_600_000
+/** The longest that Node can wait. A walk takes as long as the data has files. */
+const WALK_MS_MAX = 2 ** 31 - 1
 const OVERFLOW = 'the snapshot of STATE ran out of room'
 
 interface Surroundings {
   folder: string
   dockerSocket: string
   progress(done: number): void
+  /** A test has no device mapper. */
+  prepare?: typeof prepareSnapshot
 }
 
 type Outcome = Results['points'][number]
@@ -47,7 +51,7 @@ async function bySnapshot(
   outcomes: Map<PointOrder, Outcome>,
   around: Surroundings,
 ): Promise<Map<PointOrder, string>> {
-  const prepared = await prepareSnapshot(`${around.folder}/.state`)
+  const prepared = await (around.prepare ?? prepareSnapshot)(`${around.folder}/.state`)
   if (prepared.kind === 'declined') return new Map(orders.map(order => [order, prepared.why]))
   await using snapshot = prepared.snapshot
   const whys = new Map<PointOrder, string>()
@@ -72,16 +76,16 @@ async function ofSnapshot(
   at: number,
   around: Surroundings,
 ): Promise<Made> {
-  const saved = await save(order, around, path => snapshot.pathOf(path), { at, parent: order.parent })
+  const sourceOf = (path: string): Promise<string> => snapshot.pathOf(path)
+  const saved = await save(order, around, sourceOf, { at, parent: order.parent })
+  const sizes = await sizesOf(order, sourceOf)
   if (!(await snapshot.isValid())) throw new UserError(OVERFLOW)
-  return await whole(order, saved)
+  return await whole(order, { ...saved, sizes })
 }
 
 async function atRest(order: PointOrder, around: Surroundings): Promise<Made> {
-  return await whole(
-    order,
-    await save(order, around, async path => path, { at: Date.now(), parent: order.parent }),
-  )
+  const saved = await save(order, around, live, { at: Date.now(), parent: order.parent })
+  return await whole(order, { ...saved, sizes: await sizesOf(order, live) })
 }
 
 /** `byPause` reads all while the app runs, and what has changed since while it is paused. */
@@ -90,7 +94,6 @@ async function byPause(order: PointOrder, pauses: string, around: Surroundings):
   const since = Math.floor((Date.now() - CLOCK_SLACK_MS) / 1000)
   const flush = () => runTool('sync', ['--file-system', '--', ...paths])
   await flush()
-  const live = async (path: string): Promise<string> => path
   const first = await save(order, around, live, {
     at: Date.now(),
     parent: order.parent,
@@ -105,7 +108,29 @@ async function byPause(order: PointOrder, pauses: string, around: Surroundings):
     await runTool('find', ['-H', ...paths, ...touch], { timeoutMs: WALK_MS_MAX })
     return await save(order, around, live, { at, parent: first.id, signal })
   })
-  return { ...(await whole(order, second)), pauses }
+  return { ...(await whole(order, { ...second, sizes: await sizesOf(order, live) })), pauses }
+}
+
+async function live(path: string): Promise<string> {
+  return path
+}
+
+/** `sizesOf` counts blocks, so holes take no room. It leaves out a folder's own, so that an empty one has 0. */
+async function sizesOf(
+  { data }: PointOrder,
+  sourceOf: (path: string) => Promise<string>,
+): Promise<Record<string, number>> {
+  const sizes: Record<string, number> = {}
+  for (const [place, path] of Object.entries(data)) {
+    const source = await sourceOf(path)
+    // du fails if a file goes while it looks, and prints the sum of the others.
+    const { stdout } = await tryTool('du', ['-H', '--summarize', '--block-size=1', '--', source], {
+      timeoutMs: WALK_MS_MAX,
+    })
+    const [bytes, own] = [Number.parseInt(`${stdout}`, 10), await stat(source)]
+    if (bytes >= 0) sizes[place] = Math.max(0, bytes - (own.isDirectory() ? own.blocks * 512 : 0))
+  }
+  return sizes
 }
 
 /** `save` mounts the data at its places in a point, and runs restic there. */
@@ -140,8 +165,13 @@ async function bind(source: string, target: string): Promise<void> {
   await runTool('mount', ['--rbind', '-o', 'ro', source, target])
 }
 
-async function whole({ access }: PointOrder, made: Made): Promise<Made> {
-  return { ...made, id: await new Repository(access).tag(made.id) }
+async function whole({ access, data }: PointOrder, made: Made): Promise<Made> {
+  const sizes = Object.keys(data).map(place => made.sizes?.[place] ?? Number.NaN)
+  const bytes = sizes.reduce((sum, one) => sum + one, 0)
+  return {
+    ...made,
+    id: await new Repository(access).tag(made.id, WHOLE, bytes >= 0 ? [`disk=${bytes}`] : []),
+  }
 }
 
 async function outcomeOf(work: () => Promise<Made>): Promise<Outcome> {

@@ -1,0 +1,70 @@
+// A former backup machine gives its points to the present one: docs/protocols/apps-backup.md, "Removals".
+
+import { isOfDrill } from '#lib/apps/backup/drill.ts'
+import type { Stored } from '#lib/apps/backup/points.ts'
+import { type Machine, writableOffsite } from '#lib/apps/backup/records.ts'
+import { lacking } from '#lib/apps/backup/removal.ts'
+import { missing } from '#lib/apps/backup/retention.ts'
+import { UserError } from '#lib/errors.ts'
+import { inspect } from '../restic/host/check.ts'
+import type { Repository } from '../restic/host/repository.ts'
+import type { Context } from './context.ts'
+import type { Places } from './places.ts'
+import { type Remover, retentionOf } from './remover.ts'
+
+/** `Collected` is the answer of the present backup machine. That of an older release is empty. */
+export interface Collected {
+  /** It has all the points, and has read its repository back. */
+  isVerified?: boolean
+}
+
+/** `isFormer` tells whether this machine's repository of an app gets no more points. In doubt it does. */
+export function isFormer({ records, machine }: Context, app: string): boolean {
+  const { on, isDirect } = records.get(`home.${app}`) ?? {}
+  return records.isFresh && on !== undefined && (on.id !== machine.id || isDirect === true)
+}
+
+/** `offer` has the present backup machine copy this one's points, and then deletes them here. @throws UserError */
+export async function offer(context: Context, places: Places, remover: Remover, app: string): Promise<void> {
+  const { records } = context
+  const [own, { on, isDirect, home }] = [places.own(app), records.get(`home.${app}`)!]
+  const before = (await own.snapshotIds()).sort()
+  const { isVerified = false } = await places.ask<Collected>(on!, app, 'collect', { from: places.self() })
+  const verdict = await remover.handOver(app, async () => {
+    const offsite = writableOffsite(records)
+    const target = isDirect ? offsite && (await places.offsite(offsite, app)) : places.on(on!, app)
+    const [present, offered, ids] = [await target?.points(), await own.points(), await own.snapshotIds()]
+    const now = records.get(`home.${app}`)
+    const isSame = now?.on?.id === on!.id && now.isDirect === isDirect && `${ids.sort()}` === `${before}`
+    if (present === undefined || !isSame || !isFormer(context, app))
+      throw new UserError(`the backups of ${app} have changed meanwhile`)
+    const [isOnHome, retention] = [!isDirect && on!.id === home.id, retentionOf(context, app)]
+    return { kind: 'handed over', offered, snapshots: ids.length, present, isVerified, isOnHome, retention }
+  })
+  if (verdict.kind !== 'remove') throw new UserError(`its former repository stays, because ${verdict.why}`)
+}
+
+/** `collect` copies the points of a former backup machine into `own`, this one's repository. @throws UserError */
+export async function collect(
+  context: Context,
+  places: Places,
+  app: string,
+  from: Machine,
+  own: Repository,
+): Promise<Collected> {
+  const { records } = context
+  const [{ isDirect }, retention] = [records.get(`home.${app}`)!, retentionOf(context, app)]
+  const source = places.on(from, app)
+  const offered = (await source.wholePoints()) ?? []
+  const mayGo = (point: Stored): boolean =>
+    !point.isDamaged && !(isDirect && isOfDrill(records.get('settings'), app, point))
+  // The way through appd refuses what the disk has no room for.
+  const target = isDirect ? own : places.on(places.self(), app)
+  const failure = await target.copyEach(
+    source,
+    missing(offered.filter(mayGo), await own.points(), retention.keep, retention),
+  )
+  if (failure !== undefined) throw failure
+  if (lacking({ offered, present: await own.points(), retention }).length > 0) return {}
+  return { isVerified: (await inspect(own, 'all')).kind === 'sound' }
+}

@@ -1,0 +1,189 @@
+// The plan of `recover` for each app.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { AppManifest, ClusterManifest } from '#lib/apps/backup/manifest.ts'
+import { type Planned, planRestore, renumbered } from '#lib/apps/backup/plan.ts'
+import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
+import type { RecoveryBody } from '#lib/apps/backup/shapes.ts'
+import { neededPaths } from '#lib/apps/mounted.ts'
+import type { Revision } from '#lib/apps/revision.ts'
+import { headForDeploy } from '#lib/apps/rollout/begin.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
+import { UserError } from '#lib/errors.ts'
+import type { UnitBody } from '#lib/fleet/shapes.ts'
+import { dataOf } from '../../data/host/replace.ts'
+import { olderThan } from './catalogue.ts'
+import type { Site } from './places.ts'
+import { machineNamed, roomiest, targetRefusals } from './planner.ts'
+import type { Call, Source } from './recover-source.ts'
+import { reasonOf } from './work.ts'
+
+export interface Entry extends Pick<Planned, 'head'> {
+  name: string
+  line: string
+  /** Absent if etcd has it from an earlier try. */
+  revision?: Revision | undefined
+  /** The whole revision, in either case. */
+  wanted: Revision
+  /** The name of the point that its data comes from. */
+  point?: string
+  /** That of the head on which the plan rests. */
+  index: number | undefined
+}
+
+/** `planApps` adds the notes, and the failures of the apps that it leaves out, to `body`. */
+export async function planApps(
+  call: Call,
+  source: Source,
+  wanted: ClusterManifest['apps'],
+  apps: readonly AppState[],
+  sites: Site[],
+  body: RecoveryBody,
+): Promise<Entry[]> {
+  const { context } = call
+  const view = await context.fleet.look()
+  const entries: Entry[] = []
+  for (const { name, home, revision, isUndeployed } of wanted) {
+    const app = apps.find(one => one.name === name)
+    try {
+      if (isUndeployed) body.notes.push(`${name} was undeployed; fleetctl restore ${name} brings it back`)
+      else if (revision === undefined)
+        entries.push(await planData(call, source, name, home, { app, apps, sites }, body))
+      else {
+        const [lost] = neededPaths(revision, [])
+        if (lost !== undefined)
+          throw new UserError(
+            `${lost} is in no backup`,
+            'copy it to a machine, and deploy the app with --home',
+          )
+        const isKept = isDeepStrictEqual(app?.revisions.get(revision.number), revision)
+        const wanted = isKept || app === undefined ? revision : renumbered(revision, app.head.last + 1)
+        entries.push({
+          name,
+          line: `${name} has no data, and starts at revision ${wanted.number}.`,
+          wanted,
+          head: headForDeploy(app, wanted, view),
+          revision: isKept ? undefined : wanted,
+          index: app?.index,
+        })
+      }
+    } catch (error) {
+      body.failures.push(`${name}: ${reasonOf(error, context)}`)
+    }
+  }
+  return entries
+}
+
+async function planData(
+  { context, places, request }: Call,
+  { kit }: Source,
+  name: string,
+  former: string | undefined,
+  { app, apps, sites }: { app: AppState | undefined; apps: readonly AppState[]; sites: Site[] },
+  body: RecoveryBody,
+): Promise<Entry> {
+  const { homes } = request
+  const [view, repository] = [
+    await context.fleet.look(),
+    await places.offsite(kit.offsite, name, kit.password),
+  ]
+  const points = (await repository.wholePoints()) ?? []
+  const [point] = points
+  if (point === undefined) throw new UserError('it has no point off-site', 'deploy its Compose file')
+  const manifest = await repository.manifest<AppManifest>(point.id).catch(error => {
+    const [older] = olderThan({ points }, name, point)
+    throw new UserError(
+      `its point ${point.number} cannot be read: ${reasonOf(error, context)}`,
+      older && `afterwards, ${older}`,
+    )
+  })
+  if (point.isDamaged)
+    body.notes.push(
+      [
+        `${name}: point ${point.number} is damaged, so it may fail`,
+        ...olderThan({ points }, name, point),
+      ].join('; '),
+    )
+  const { revision } = manifest
+  const namesake = sites.filter(
+    site => site.name === (app?.head.home?.name ?? former ?? manifest.head.home?.name),
+  )
+  const site = Object.hasOwn(homes, name)
+    ? machineNamed(view, homes[name]!)
+    : (roomiest(namesake, view, revision) ?? roomiest(sites, view, revision) ?? places.self())
+  const home = { id: site.id, name: site.name }
+  const planned = planRestore(
+    { app, apps, view, home, generation: point.generation, now: Date.now() },
+    point,
+    manifest,
+    false,
+  )
+  const incoming = {
+    app: name,
+    data: dataOf(manifest.data, revision),
+    disks: manifest.disks,
+    bytes: roomFor(point),
+    needs: neededPaths(revision, manifest.data),
+    shared: manifest.shared,
+    isAtHome: app?.head.home?.id === home.id,
+  }
+  const refusals = [...planned.refusals, ...(await targetRefusals(places, sites, home, incoming))]
+  if (refusals.length > 0) throw new UserError(refusals.join('; '))
+  // The next app finds less room there.
+  for (const { id, usage } of sites) if (id === home.id) usage.usedBytes += roomFor(point)
+  body.notes.push(...planned.notes.map(note => `${name}: ${note}`))
+  return {
+    name,
+    line: planned.lines.join(' '),
+    head: planned.head!,
+    revision: planned.revision,
+    wanted: revision,
+    point: nameOf(point),
+    index: app?.index,
+  }
+}
+
+/** `isPinned` tells whether a unit names a machine, which the new cluster lacks. */
+export function isPinned({ options = [] }: UnitBody): boolean {
+  return options.some(
+    ({ section, name }) => section === 'X-Fleet' && /^(X-Condition)?Machine(Boot)?ID$/.test(name),
+  )
+}
+
+/** `goneNotes` names the apps of a trial that the real cluster does not have. */
+export function goneNotes(manifest: ClusterManifest, apps: readonly AppState[]): string[] {
+  return apps
+    .filter(
+      ({ name, head }) =>
+        !head.phase.startsWith('remov') && !manifest.apps.some(one => one.name === name && !one.isUndeployed),
+    )
+    .map(({ name }) => `${name} runs in this trial only, and stays; fleetctl undeploy ${name} removes it`)
+}
+
+/**
+ * `todoOf` returns what is left for the user.
+ *
+ * @param running the apps of a trial, whose DNS records are still those of the real cluster
+ */
+export function todoOf(
+  entries: readonly Entry[],
+  { units, keys }: ClusterManifest,
+  running: readonly AppState[],
+): string[] {
+  const revisions = [
+    ...entries.map(({ wanted }) => wanted),
+    ...running.flatMap(app => app.revisions.get(app.head.target) ?? []),
+  ]
+  const hosts = [...new Set(revisions.flatMap(({ routes }) => routes.map(({ host }) => host)))]
+  const pinned = units.filter(isPinned).map(({ name }) => name)
+  const hasPulls = entries.some(({ wanted }) => wanted.services.some(({ image }) => !image.isSent))
+  const hasLogins = Object.keys(keys).some(key => key.startsWith('/_orlop/logins/'))
+  return [
+    hosts.length > 0 && `point the DNS records of ${hosts.join(', ')} at the new machines`,
+    pinned.length > 0 &&
+      `${pinned.join(', ')}: submitted but not started, because of a MachineID that no machine has now`,
+    hasPulls &&
+      `if an image cannot be pulled${hasLogins ? '' : ', run fleetctl login for its registry; if that has lost it'}, deploy its app again`,
+    "etcd's users and roles are not restored",
+  ].filter(line => line !== false)
+}

@@ -1,0 +1,119 @@
+// What `recover` finds at the off-site place.
+
+import { isDeepStrictEqual } from 'node:util'
+import { isStale } from '#lib/apps/backup/drill.ts'
+import type { ClusterManifest } from '#lib/apps/backup/manifest.ts'
+import type { Kit, Offsite } from '#lib/apps/backup/offsite.ts'
+import { renumbered } from '#lib/apps/backup/plan.ts'
+import { distinct, nameOf, type Stored, timeText } from '#lib/apps/backup/points.ts'
+import type { Settings } from '#lib/apps/backup/settings.ts'
+import type { RecoverBody } from '#lib/apps/backup/shapes.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
+import { UserError } from '#lib/errors.ts'
+import type { Repository } from '../restic/host/repository.ts'
+import { hasStatus } from '../restic/output.ts'
+import type { Context, Progress } from './context.ts'
+import { readKeysBack } from './keys.ts'
+import { CLUSTER, type Places } from './places.ts'
+import { reasonOf } from './work.ts'
+
+/** The default retention keeps fewer points of the cluster's keys, so each is tried. */
+const OLDER_TRIED_MAX = 100
+
+/** `Call` is one request of `recover`. */
+export interface Call {
+  context: Context
+  places: Places
+  request: RecoverBody
+  progress: Progress
+}
+
+export type RecoveryState = NonNullable<Settings['recovery']>
+type Read = NonNullable<RecoveryState['read']>[string]
+
+export interface Source {
+  kit: Kit & { offsite: Offsite }
+  repository: Repository
+  point: Stored
+  /** The highest generation at the place. */
+  generation: number
+  manifest: ClusterManifest
+  /** A line for each newer point that cannot be read. */
+  notes: string[]
+}
+
+/** `openSource` reads the point of this number, or the newest. It passes over damaged ones. @throws UserError */
+export async function openSource(
+  { context, places, progress }: Call,
+  kit: Kit,
+  number: number | undefined,
+): Promise<Source> {
+  if (kit.offsite === undefined)
+    throw new UserError(
+      'the kit names no off-site place',
+      'use the one that fleetctl backups --to has written',
+    )
+  const repository = await places.offsite(kit.offsite, CLUSTER, kit.password)
+  progress(`reading ${repository.access.place}`)
+  const points = (await repository.points()).filter(({ isWhole }) => isWhole)
+  const notes: string[] = []
+  const first = Math.max(
+    0,
+    points.findIndex(one => one.number === number),
+  )
+  for (const point of distinct(points.slice(first)).slice(0, OLDER_TRIED_MAX))
+    try {
+      const manifest = await repository.manifest<ClusterManifest>(point.id)
+      await readKeysBack(repository, point.id)
+      return {
+        kit: kit as Source['kit'],
+        repository,
+        point,
+        generation: points[0]!.generation,
+        manifest,
+        notes,
+      }
+    } catch (error) {
+      if (!hasStatus(error, 1)) throw error
+      notes.push(
+        `the cluster's point of ${timeText(point.at, Date.now())} is damaged: ${reasonOf(error, context)}`,
+      )
+    }
+  throw new UserError(
+    [`${repository.access.place} has no whole point of a cluster`, ...notes.slice(0, 1)].join('; '),
+  )
+}
+
+/**
+ * `staleApps` returns the apps of a trial of which the real cluster has left newer data, or another revision. Each app
+ * with data has the restore that it awaits.
+ */
+export async function staleApps(
+  { places, request }: Call,
+  { kit, manifest }: Source,
+  drill: RecoveryState,
+  apps: readonly AppState[],
+): Promise<Map<string, Read | undefined>> {
+  const stale = new Map<string, Read | undefined>()
+  for (const { name, revision, isUndeployed } of manifest.apps) {
+    const app = apps.find(one => one.name === name)
+    if (app === undefined || isUndeployed) continue
+    if (revision !== undefined) {
+      const running = app.revisions.get(app.head.target)
+      if (running === undefined || !isDeepStrictEqual(renumbered(running, 0), renumbered(revision, 0)))
+        stale.set(name, undefined)
+      continue
+    }
+    // A place that cannot be read fails the command: silence is no proof that it has nothing newer.
+    const [newest] = (await (await places.offsite(kit.offsite, name, kit.password)).wholePoints()) ?? []
+    if (newest !== undefined && isStale(drill, name, app.head, request.isSequel ? undefined : newest))
+      stale.set(
+        name,
+        (app.head.transfer && drill.read?.[name]) || {
+          point: nameOf(newest),
+          generation: (app.head.generation ?? 0) + 1,
+        },
+      )
+  }
+  return stale
+}
