@@ -7,13 +7,11 @@ import { join } from 'node:path'
 import t from 'tap'
 import { runApps } from '../../daemons/fleetctl/apps/host/run.ts'
 import { processIo } from '../../daemons/fleetctl/host/process.ts'
-import { COMMANDS as ALL, runProgram } from '../../daemons/fleetctl/program.ts'
+import { COMMANDS, runProgram } from '../../daemons/fleetctl/program.ts'
 import { volume } from '../lib/apps/revisions.ts'
 import { patience } from '../lib/pace.ts'
 import { Laptop } from './lib/client.ts'
 import { AppCluster } from './lib/cluster.ts'
-
-const COMMANDS = ALL.filter(({ name }) => !['backups', 'backup', 'restore', 'move', 'recover'].includes(name))
 
 t.setTimeout(patience(120_000))
 
@@ -120,6 +118,17 @@ const CHANGES: Record<string, Record<string, RegExp | null>> = {
     'r.example -u anna': /^the cluster is to pull from r.example as anna, in place of the login of ci\n$/,
   },
   logout: { 'r.example': /without the login of ci\n$/ },
+  backups: {
+    '--every 1h --keep 2d': /^The backups of all apps get --every 1h, --keep 2d.\nPoints that .* are deleted/,
+    '--kit new.kit --to rest:http://backups.test/shop':
+      /^new.kit gets the password .*\nAll points will be sent to/,
+    'shop --delete': null,
+    '--delete-damaged': null,
+  },
+  backup: { shop: /^A point of shop will be made/ },
+  restore: { shop: null },
+  move: { 'shop core-01': null },
+  recover: { 'shop.kit': null },
   alerts: { '--name shop': /name in messages is to be "shop"/ },
 }
 

@@ -64,7 +64,7 @@ export function pointsLines(
     timeText(point.at, now),
     String(point.revision),
     sizeText(point.bytes),
-    point.places.join(','),
+    point.places.map(place => (point.damaged?.includes(place) ? `${place}(damaged)` : place)).join(','),
     CAUSES[point.cause],
   ])
   const settings = [
@@ -125,10 +125,12 @@ function remarksOf({ notes, problems: { point, offsite } }: BackupRow): string[]
 function oldLines({ name, old }: MachineRow, only?: string): string[] {
   return old
     .filter(({ app }) => only === undefined || app === only)
-    .map(({ app, path, isHeld }) => {
-      const fate = isHeld
-        ? 'a point has it, and it will be deleted'
-        : 'no point has all of it, so it stays until you delete it'
+    .map(({ app, path, isHeld, isUndeployed }) => {
+      const fate = isUndeployed
+        ? `${app} is not deployed, so it stays until you delete it`
+        : isHeld
+          ? 'a point has it, and it will be deleted'
+          : 'no point has all of it, so it stays until you delete it'
       return `note: ${name} has old data of ${app} in ${path}; ${fate}`
     })
 }

@@ -1,3 +1,4 @@
+import { CONSENT_FLAGS } from '#lib/cli/consent.ts'
 import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { Command } from '../command.ts'
 import { flag, list, YES } from './apps-flags.ts'
@@ -13,11 +14,13 @@ const ASKING = [YES, flag('dry-run', 'stop after the plan'), flag('no-block', 'd
 export const BACKUP_COMMANDS: readonly Omit<Command, 'run'>[] = [
   {
     name: 'backups',
+    effect: 'changes',
     summary: 'List the backups of apps, or change their settings',
     usage: '[APP]',
     description: `With the extension backup, the data of each app is copied to another machine every 15 minutes. Each copy is a
 point. With APP this lists its points. The status is 1 if a backup is overdue.
-A setting is for APP, or else for all apps. An empty value restores the default.
+A setting is for APP, or else for all apps. An empty value restores the default. A change shows its plan, and asks
+on a terminal.
 
 fleetctl backups
 fleetctl backups --to s3:https://s3.example.com/shop --kit shop.kit   # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
@@ -34,12 +37,14 @@ fleetctl backups shop --every 1h --skip cache`,
       list(['skip'], 'DATA', 'a volume or path of APP that is left out'),
       text('pause', 'TIME', 'how long a point may pause an app that gets no snapshot; default: 10s'),
       flag('delete', 'delete all points of APP, also off-site'),
-      YES,
+      flag('delete-damaged', 'delete the copies that are listed as damaged, of APP or of all'),
+      ...CONSENT_FLAGS,
       flag('json', 'print JSON'),
     ],
   },
   {
     name: 'backup',
+    effect: 'changes',
     summary: 'Back an app up now',
     usage: 'APP',
     description: `Makes a point while the app runs, and waits until the backup machine and the off-site place have it.
@@ -48,15 +53,18 @@ fleetctl backup shop
 fleetctl backup --test shop`,
     flags: [
       flag('test', 'also start its databases on a copy of the point, and read all backups of the app'),
+      ...CONSENT_FLAGS,
       flag('json', 'print JSON'),
     ],
   },
   {
     name: 'restore',
+    effect: 'changes',
     summary: "Restore an app's data and revision from a backup",
     usage: 'APP [POINT]',
     description: `Shows a plan, asks, and goes on without this command. Without POINT it takes the newest.
 The app stays on its home if that is up, and else goes to its backup machine. The present data is not lost.
+A copy that is damaged is passed over for the next place.
 
 fleetctl restore shop                     # after its machine has died
 fleetctl restore shop 212                 # fleetctl backups shop lists the points
@@ -64,11 +72,13 @@ fleetctl restore shop 212 --data-only`,
     flags: [
       text('home', 'MACHINE', "the machine for the app's data"),
       flag('data-only', 'keep the revision that runs'),
+      flag('allow-damaged', 'leave out the files that are damaged in every place, and name them'),
       ...ASKING,
     ],
   },
   {
     name: 'move',
+    effect: 'changes',
     summary: "Move an app's data to another machine",
     usage: 'APP MACHINE',
     description: `Copies the data while the app runs, stops the services with data, copies what has changed, and starts them there.
@@ -79,10 +89,12 @@ fleetctl move shop core-03`,
   },
   {
     name: 'recover',
+    effect: 'changes',
     summary: 'Bring the apps, data and keys of a lost cluster to this new one',
     usage: 'KIT',
     description: `KIT is the file of fleetctl backups --kit. This cluster must have no apps, and then takes the off-site place over.
 It shows a plan and asks. After a failure, the same command goes on where it ended.
+Without --trial it makes a trial real, and first replaces its data if the real cluster has left newer points.
 
 fleetctl recover shop.kit
 fleetctl recover shop.kit --home shop=core-02

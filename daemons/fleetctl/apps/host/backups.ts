@@ -2,13 +2,14 @@
 
 import {
   checkKit,
-  checkOffsite,
+  checkNewOffsite,
   type Kit,
   type Offsite,
   schemeOf,
   shownUrl,
   VARIABLES,
 } from '#lib/apps/backup/offsite.ts'
+import type { PolicyChanges } from '#lib/apps/backup/settings.ts'
 import {
   BACKUPS_PATH,
   type BackupRow,
@@ -24,7 +25,9 @@ import { isThere } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import type { Context } from '../../command.ts'
+import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
+import { damagePlan, deletionPlan, placePlan, policyPlan } from '../backup-plans.ts'
 import { backupsLines, madeLines, pointsLines } from '../backups.ts'
 import { jsonText, linesText } from '../text.ts'
 import type { Appd } from './appd.ts'
@@ -48,19 +51,28 @@ export async function backups(context: Context, appd: Appd): Promise<number> {
     throw new Failure('all apps have one off-site place and one kit; leave out APP', 2)
   if (flags.on('delete') && (name === undefined || hasPolicy))
     throw new Failure('usage: fleetctl backups APP --delete', 2)
+  if (flags.on('delete-damaged') && (flags.on('delete') || hasPolicy || hasPlace))
+    throw new Failure('usage: fleetctl backups [APP] --delete-damaged', 2)
+  if (flags.on('delete-damaged')) return await deleteDamaged(name, context, appd)
+  if (flags.on('delete')) return await deletePoints(name!, context, appd)
+  if (!hasPolicy && !hasPlace) return await list(name, context, appd)
   const offsite = hasPlace ? await offsiteOf(context) : undefined
+  const words = POLICY_FLAGS.filter(flag => flags.given(flag)).map(flag => [flag, flags.text(flag)])
+  const changes: PolicyChanges = { ...Object.fromEntries(words), skip: flags.all('skip') }
+  const points = name !== undefined && changes.keep ? (await pointsOf(name, appd)).points : []
+  const plan = hasPolicy ? policyPlan(name, changes, points) : []
+  const to = flags.given('to')
+    ? { offsite, present: (await appd.json<BackupsBody>('GET', BACKUPS_PATH)).offsite }
+    : undefined
+  plan.push(...placePlan(to, flags.text('kit')))
+  // The kit alone changes nothing in the cluster.
+  if (!(await mayProceed(context, plan, hasPolicy || to ? 'Change the backups?' : undefined))) return 0
   if (hasPolicy) {
-    const words = POLICY_FLAGS.filter(flag => flags.given(flag)).map(flag => [flag, flags.text(flag)])
-    await appd.lines(`${BACKUPS_PATH}/policy`, {
-      ...Object.fromEntries(words),
-      app: name,
-      skip: flags.all('skip'),
-    } as PolicyBody)
+    await appd.lines(`${BACKUPS_PATH}/policy`, { ...changes, app: name } as PolicyBody)
     io.out(linesText([`The backups of ${name ?? 'all apps'} have the new settings.`]))
   }
   if (hasPlace) await setPlace(offsite, context, appd)
-  if (hasPolicy || hasPlace) return 0
-  return flags.on('delete') ? await deletePoints(name!, context, appd) : await list(name, context, appd)
+  return 0
 }
 
 /** `backup` makes a point, and returns 0 only if each place has it and its test has passed. */
@@ -68,6 +80,8 @@ export async function backup(context: Context, appd: Appd): Promise<number> {
   const { flags, io } = context
   const [word] = operands(context, 1, 1, 'backup APP')
   const [{ name }, isTested] = [await existing(appd, word!), flags.on('test')]
+  const plan = `A point of ${name} will be made while it runs${isTested ? ', and tested' : ''}.`
+  if (!(await mayProceed(context, [plan], 'Back up?'))) return 0
   const row = await appd.lines<BackupRow>(backupPath(name, 'point'), { isTested })
   io.out(flags.on('json') ? jsonText(row) : linesText(madeLines(row, isTested)))
   return row.problems.offsite || (isTested && (row.test?.hasFailed || row.problems.damage)) ? 1 : 0
@@ -94,7 +108,7 @@ async function list(name: string | undefined, { flags, io }: Context, appd: Appd
     io.out(flags.on('json') ? jsonText({ ...body, machines }) : linesText(backupsLines(body, machines, now)))
     return [...body.apps, ...(body.cluster ? [body.cluster] : [])].some(row => isOverdue(row, now)) ? 1 : 0
   }
-  const points = await appd.lines<PointsBody>(backupPath(name, 'points'), {})
+  const points = await pointsOf(name, appd)
   const known = body.apps.find(row => row.name === name)
   if (known === undefined && points.points.length === 0) throw unknownApp(name, body)
   const row = known ?? { name, everyMs: 0, problems: {}, notes: [] }
@@ -117,7 +131,8 @@ function unknownApp(name: string, { apps }: BackupsBody): Failure {
 }
 
 async function deletePoints(name: string, context: Context, appd: Appd): Promise<number> {
-  requireTerminal(context)
+  if (!context.flags.on('dry-run')) requireTerminal(context)
+  if (!(await mayProceed(context, deletionPlan(name, await pointsOf(name, appd), Date.now())))) return 0
   await confirm(context, `DELETE all points of ${name}, also off-site?`)
   const places = await appd.lines<string[]>(backupPath(name, 'delete'), {})
   context.io.out(
@@ -128,6 +143,28 @@ async function deletePoints(name: string, context: Context, appd: Appd): Promise
     ]),
   )
   return 0
+}
+
+async function deleteDamaged(name: string | undefined, context: Context, appd: Appd): Promise<number> {
+  if (!context.flags.on('dry-run')) requireTerminal(context)
+  const body = await appd.json<BackupsBody>('GET', BACKUPS_PATH)
+  const rows = body.apps.filter(row => row.name === (name ?? row.name))
+  if (name !== undefined && rows.length === 0) throw unknownApp(name, body)
+  const plan: string[] = []
+  for (const row of rows) plan.push(...damagePlan(row.name, (await pointsOf(row.name, appd)).points))
+  plan.push(
+    ...(name === undefined ? ["The damaged points of the cluster's keys will be deleted."] : []),
+    'On the machines, points that are too damaged to be listed will be deleted.',
+  )
+  if (!(await mayProceed(context, plan))) return 0
+  await confirm(context, 'DELETE the damaged points?')
+  const lines = await appd.lines<string[]>(`${BACKUPS_PATH}/delete-damaged`, { app: name })
+  context.io.out(linesText(lines.length === 0 ? ['No point is damaged.'] : lines))
+  return 0
+}
+
+function pointsOf(name: string, appd: Appd): Promise<PointsBody> {
+  return appd.lines<PointsBody>(backupPath(name, 'points'), {})
 }
 
 /** `offsiteOf` refuses all that it can before the cluster is asked. */
@@ -142,7 +179,7 @@ async function offsiteOf({ flags, io }: Context): Promise<Offsite | undefined> {
   const variables = Object.values(VARIABLES)
     .flat()
     .map(name => [name, io.env[name] ?? ''])
-  const offsite = checkOffsite({
+  const offsite = checkNewOffsite({
     url,
     variables: Object.fromEntries(variables),
     sshKey: await read(flags.text('ssh-key')),

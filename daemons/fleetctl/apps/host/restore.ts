@@ -2,11 +2,13 @@
 
 import {
   BACKUPS_PATH,
+  type MachineRow,
   type RecoverBody,
   type RecoveryBody,
   type TransferBody,
   type TransferPlan,
 } from '#lib/apps/backup/shapes.ts'
+import { printable } from '#lib/printable.ts'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 import { failureLines, linesText } from '../text.ts'
@@ -26,8 +28,12 @@ export async function restore(context: Context, appd: Appd): Promise<number> {
     ...(point && { point }),
     ...(flags.given('home') && { home: flags.text('home') }),
     isDataOnly: flags.on('data-only'),
+    ...(flags.on('allow-damaged') && { allowsDamage: true }),
   }
-  return await transfer('restore', name!, request, context, appd)
+  const status = await transfer('restore', name!, request, context, appd)
+  if (request.allowsDamage && !flags.on('dry-run') && !flags.on('no-block'))
+    await nameLost(name!, context, appd)
+  return status
 }
 
 /** `move` returns 0 when the app runs on its new home. */
@@ -48,8 +54,8 @@ export async function recover(context: Context, appd: Appd): Promise<number> {
     homes: Object.fromEntries(homes as string[][]),
     isTrial: flags.on('trial'),
   }
-  const ask = (isPlan: boolean) =>
-    appd.lines<RecoveryBody>(`${BACKUPS_PATH}/recover`, { ...request, isPlan } satisfies RecoverBody)
+  const ask = (isPlan: boolean, more = {}) =>
+    appd.lines<RecoveryBody>(`${BACKUPS_PATH}/recover`, { ...request, ...more, isPlan } satisfies RecoverBody)
   const plan = await whenAvailable(() => ask(true), io)
   const leftOut = (line: string): string => `left out: ${line}`
   io.out(
@@ -57,7 +63,8 @@ export async function recover(context: Context, appd: Appd): Promise<number> {
   )
   if (flags.on('dry-run')) return plan.failures.length === 0 ? 0 : 1
   await confirm(context, 'Recover?')
-  const { apps, failures, todo } = await ask(false)
+  let body = await ask(false)
+  const { apps, failures } = body
   io.out(linesText(failures.filter(line => !plan.failures.includes(line)).map(leftOut)))
   let status = failures.length === 0 ? 0 : 1
   for (const name of apps) {
@@ -66,9 +73,26 @@ export async function recover(context: Context, appd: Appd): Promise<number> {
     io.out(linesText([`${name}:`, ...(app.failure ? failureLines(app.failure) : [])]))
     status = (await follow(appd, app, context)) || status
   }
+  if (body.isStillTrial && status === 0 && !flags.on('no-block')) {
+    body = await ask(false, { isSequel: true })
+    io.out(linesText(body.failures.map(leftOut)))
+    if (body.isStillTrial || body.failures.length > 0) status = 1
+  }
   const again = status === 0 ? [] : ['mend what has failed, and run this command again']
-  io.out(linesText(['Left to do:', ...[...again, ...todo].map(line => `  ${line}`)]))
+  io.out(linesText(['Left to do:', ...[...again, ...body.todo].map(line => `  ${line}`)]))
   return status
+}
+
+async function nameLost(name: string, { io }: Context, appd: Appd): Promise<void> {
+  const [{ home }, machines] = [
+    await existing(appd, name),
+    await appd.lines<MachineRow[]>(`${BACKUPS_PATH}/machines`, {}),
+  ]
+  const { lost = {} } = machines.find(({ id }) => id === home?.id) ?? {}
+  const paths = Object.hasOwn(lost, name) ? lost[name]! : []
+  const heading =
+    'These files are damaged in the point, and are left out. What remains of one is beside it, as NAME.orlop-damaged:'
+  if (paths.length > 0) io.out(linesText([heading, ...paths.map(path => `  ${printable(path)}`)]))
 }
 
 async function transfer(

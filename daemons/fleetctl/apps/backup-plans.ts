@@ -1,0 +1,80 @@
+// What `fleetctl backups` says before it changes something.
+
+import { type Offsite, shownUrl } from '#lib/apps/backup/offsite.ts'
+import { timeText } from '#lib/apps/backup/points.ts'
+import { surplus } from '#lib/apps/backup/retention.ts'
+import { changePolicy, type PolicyChanges } from '#lib/apps/backup/settings.ts'
+import type { PointsBody } from '#lib/apps/backup/shapes.ts'
+
+type Points = PointsBody['points']
+
+/** `policyPlan` also refuses the values that need no cluster to be judged. @throws UserError */
+export function policyPlan(name: string | undefined, changes: PolicyChanges, points: Points = []): string[] {
+  const { on, skip = [], ...plain } = changes
+  const { keep } = changePolicy({}, plain, { machineNamed: word => ({ id: word, name: word }) })
+  const words = Object.entries({ ...plain, ...(on !== undefined && { on }) }).concat(
+    skip.map(word => ['skip', word]),
+  )
+  const stored = points.map(point => ({
+    ...point,
+    id: '',
+    damaged: undefined,
+    isWhole: true,
+    isRepaired: false,
+  }))
+  const share = keep && points.length > 0 ? `: ${surplus(stored, keep).length} of ${points.length} now` : ''
+  return [
+    `The backups of ${name ?? 'all apps'} get ${words.map(([flag, word]) => (word === '' ? `the default of --${flag}` : `--${flag} ${word}`)).join(', ')}.`,
+    ...(keep ? [`Points that this does not keep are deleted within a day, also off-site${share}.`] : []),
+    ...(changes.every === 'off' ? ['No more points are made by the clock, or before a deploy.'] : []),
+    ...(skip.some(word => word !== '') ? ['Skipped data is in no further point.'] : []),
+    ...(on ? [`The points move to ${on}.`] : []),
+  ]
+}
+
+/**
+ * `placePlan` describes `--to` and `--kit`.
+ *
+ * @param to is undefined without `--to`; `present` is the place that is set now
+ */
+export function placePlan(
+  to: { offsite: Offsite | undefined; present: string | undefined } | undefined,
+  kit: string,
+): string[] {
+  const url = to?.offsite && shownUrl(to.offsite.url)
+  return [
+    ...(kit === '' ? [] : [`${kit} gets the password of the backups, and the login of the off-site place.`]),
+    ...(url === undefined ? [] : [`All points will be sent to ${url}.`]),
+    ...(to?.present !== undefined && to.present !== url
+      ? [`${to.present} gets no more points, and keeps those that it has.`]
+      : []),
+    ...(to !== undefined && url === undefined && to.present === undefined
+      ? ['No off-site place is set.']
+      : []),
+  ]
+}
+
+/** `deletionPlan` describes `--delete`. */
+export function deletionPlan(name: string, { points, notes }: PointsBody, now: number): string[] {
+  const places = [...new Set(points.flatMap(point => point.places))].join(', ')
+  const span = (): string => `from ${timeText(points.at(-1)!.at, now)} to ${timeText(points[0]!.at, now)}`
+  return [
+    points.length === 0
+      ? `${name} has no point within reach.`
+      : `All points of ${name} will be deleted at ${places}: ${points.length}, ${span()}.`,
+    ...notes.map(note => `note: ${note}`),
+  ]
+}
+
+/** `damagePlan` describes `--delete-damaged` for one app. */
+export function damagePlan(name: string, points: Points): string[] {
+  return points.flatMap(({ name: point, places, damaged = [] }) => {
+    if (damaged.length === 0) return []
+    const sound = places.filter(place => !damaged.includes(place))
+    const rest =
+      sound.length > 0
+        ? `It stays at ${sound.join(', ')}`
+        : 'No other place has it, so its sound files are lost too'
+    return `Point ${point} of ${name} will be deleted at ${damaged.join(', ')}. ${rest}.`
+  })
+}
