@@ -1,0 +1,133 @@
+// All that a simulation of backups has, and the judge of each removal.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Cluster } from './cluster.ts'
+import type { Machine } from './machine.ts'
+import { type Made, promised } from './promise.ts'
+import type { Files, Snapshot, Store } from './restic.ts'
+import { resetTime, trueNow } from './time.ts'
+
+const LINES_KEPT = 60
+const REMOVING = /^(forget|prune|repair|tag|delete)/
+
+/** `World` has the clusters and their off-site places. Its owner disposes of it. */
+export class World {
+  readonly folder = mkdtempSync(join(tmpdir(), 'orlop-backup-sim-'))
+  readonly clusters: Cluster[] = []
+  /** The points that the real cluster has begun, oldest first. */
+  readonly made: Made[] = []
+  readonly violations: string[] = []
+  readonly lines: string[] = []
+  /** Is called before each command of restic, call between machines and change of data. It may throw. */
+  beforeStep: ((step: string) => Promise<void> | void) | undefined
+  /** The container outlives the stop of its unit. */
+  stopFails = false
+  /** The user's own deletions are not judged. */
+  isJudging = true
+  readonly #offsite = new Map<string, Map<string, Store>>()
+  #serial = 0
+  #names = 0
+
+  constructor() {
+    resetTime()
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.folder, { recursive: true, force: true })
+  }
+
+  addCluster(size: number): Cluster {
+    const count = this.#names++
+    this.clusters.push(new Cluster(this, count === 0 ? 'a' : `b${count}x`, size))
+    return this.clusters.at(-1)
+  }
+
+  /** Destroys a cluster with its disks. */
+  destroy(cluster: Cluster): void {
+    this.clusters.splice(this.clusters.indexOf(cluster), 1)
+  }
+
+  nextNumber(): number {
+    return ++this.#serial
+  }
+
+  /** Returns the repositories at a URL. Its spelling does not matter. */
+  offsiteAt(url: string): Map<string, Store> {
+    if (!this.#offsite.has(url.toLowerCase())) this.#offsite.set(url.toLowerCase(), new Map())
+    return this.#offsite.get(url.toLowerCase())
+  }
+
+  /** Returns the app's repository off-site. */
+  get offsite(): Store | undefined {
+    return this.#offsite.values().next().value?.get('shop')
+  }
+
+  /** Returns all repositories of the app, those of dead machines too. */
+  stores(): Store[] {
+    const places = [
+      ...this.#offsite.values(),
+      ...this.clusters.flatMap(({ machines }) => machines.map(one => one.stores)),
+    ]
+    return places.flatMap(stores => stores.get('shop') ?? [])
+  }
+
+  log(line: string): void {
+    if (this.lines.push(`${new Date(trueNow()).toISOString().slice(5, 16)} ${line}`) > LINES_KEPT)
+      this.lines.shift()
+  }
+
+  violate(what: string): void {
+    this.log(what)
+    this.violations.push(what)
+  }
+
+  /** Runs a step of the product. If it removes something, no promised point may be lost by it. */
+  async step<T>(step: string, work: () => Promise<T>): Promise<T> {
+    await this.beforeStep?.(step)
+    if (!REMOVING.test(step) || / on /.test(step) || !this.isJudging) return await work()
+    const before = this.surviving()
+    try {
+      return await work()
+    } finally {
+      const lost = before.difference(this.surviving())
+      const [first] = lost.size === 0 ? [] : promised(this.made, trueNow()).filter(({ key }) => lost.has(key))
+      if (first !== undefined)
+        this.violate(`${step} has destroyed the last copy of ${first.key} (${first.why})`)
+    }
+  }
+
+  onPoint(machine: Machine, snapshot: Snapshot, files: Files): void {
+    if (machine.cluster.records.get('settings').isTrial) return
+    const cause = snapshot.tags.find(tag => tag.startsWith('cause=')).slice('cause='.length)
+    this.made.push({ key: keyOf(snapshot), files, cause, at: trueNow(), skewMs: machine.skewMs })
+  }
+
+  onOldDataDeleted(files: Files): void {
+    const sound = this.stores().map(store => store.soundBlobs())
+    if (this.isJudging && !Object.values(files).every(blob => sound.some(blobs => blobs.has(blob))))
+      this.violate('old data is deleted, and no point has it sound')
+  }
+
+  /** Returns the whole points of which each file is sound in some repository that has the point. */
+  surviving(stores = this.stores()): Set<string> {
+    const copies = stores.flatMap(store => {
+      const blobs = store.soundBlobs()
+      return store
+        .listed()
+        .flatMap(one => (one.tags.includes('whole') ? { key: keyOf(one), files: one.files, blobs } : []))
+    })
+    const isSound = (all: typeof copies): boolean =>
+      Object.values(all[0].files).every(blob => all.some(({ blobs }) => blobs.has(blob)))
+    return new Set(
+      [...Map.groupBy(copies, ({ key }) => key)].flatMap(([key, all]) => (isSound(all) ? key : [])),
+    )
+  }
+}
+
+/** `keyOf` begins with the point's name. Its files tell it from a drill's point of that name. */
+export function keyOf({ tags, time, tree }: Snapshot): string {
+  const value = (name: string): string => tags.find(tag => tag.startsWith(`${name}=`)).slice(name.length + 1)
+  return `${value('number')}g${value('generation')} of ${time}, ${tree.slice(0, 6)}`
+}
