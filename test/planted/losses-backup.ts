@@ -5,6 +5,9 @@ const REPLACE = 'daemons/apps/data/host/replace'
 const CHORES = 'daemons/apps/data/replacement'
 const TRANSFER = 'daemons/lib/apps/rollout/transfer'
 const SIMULATION = 'test/apps/transfer-sim'
+const HOST = 'daemons/apps/backup/host'
+const DRILL = 'daemons/lib/apps/backup/drill'
+const YEAR = 'test/apps/backup-sim'
 
 function mistake(name: string, file: string, test: string, from: string, to: string): Mistake {
   return { name, test: `${test}.test.ts`, edits: edits(`${file}.ts`, [from, to]) }
@@ -12,6 +15,49 @@ function mistake(name: string, file: string, test: string, from: string, to: str
 
 /** Mistakes that forget a point that is needed, or lose data in a restore or a move. */
 export const BACKUP_LOSSES: readonly Mistake[] = [
+  mistake(
+    'a check forgets damaged points',
+    `${HOST}/remover`,
+    YEAR,
+    "repository.retag(points, '--add', [tag])",
+    'repository.forget(points)',
+  ),
+  mistake(
+    'points are pruned under a reader',
+    'daemons/lib/apps/backup/removal',
+    YEAR,
+    'if (isRead)',
+    'if (false)',
+  ),
+  mistake(
+    'a full disk forgets points',
+    `${HOST}/keeper`,
+    YEAR,
+    '    const fate = ',
+    '    await this.#places.own(app).forget((await this.#places.own(app).points()).slice(2))\n    const fate = ',
+  ),
+  mistake('a drill becomes real with its old data', DRILL, YEAR, 'nameOf(newest) !== point', 'false'),
+  mistake(
+    "a drill's points go off-site",
+    DRILL,
+    YEAR,
+    'return Object.hasOwn(drill, app) &&',
+    'return false &&',
+  ),
+  mistake(
+    'a former backup machine deletes its repository although the copy failed',
+    'daemons/lib/apps/backup/removal',
+    'test/apps/backup-removals',
+    'const why = objectionTo(removal)',
+    "const why = removal.kind === 'handed over' ? undefined : objectionTo(removal)",
+  ),
+  mistake(
+    'a restore swaps the data under a running container',
+    `${HOST}/transfers`,
+    'test/apps/backup-transfers',
+    '    await this.#untilEnded(name)\n',
+    '',
+  ),
   mistake('the newest points can be forgotten', RETENTION, RETENTION, 'NEWEST_KEPT = 2', 'NEWEST_KEPT = 0'),
   mistake(
     'points are ordered by the clock',

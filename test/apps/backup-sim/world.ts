@@ -3,6 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { POINT_FILE } from '#lib/apps/backup/manifest.ts'
 import { Cluster } from './cluster.ts'
 import type { Machine } from './machine.ts'
 import { type Made, promised } from './promise.ts'
@@ -87,14 +88,15 @@ export class World {
   async step<T>(step: string, work: () => Promise<T>): Promise<T> {
     await this.beforeStep?.(step)
     if (!REMOVING.test(step) || / on /.test(step) || !this.isJudging) return await work()
-    const before = this.surviving()
+    const before = this.#soundFiles()
     try {
       return await work()
     } finally {
-      const lost = before.difference(this.surviving())
-      const [first] = lost.size === 0 ? [] : promised(this.made, trueNow()).filter(({ key }) => lost.has(key))
-      if (first !== undefined)
-        this.violate(`${step} has destroyed the last copy of ${first.key} (${first.why})`)
+      const lost = [...before.difference(this.#soundFiles())]
+      for (const { key, why } of lost.length === 0 ? [] : promised(this.made, trueNow())) {
+        const file = lost.find(one => one.startsWith(key))
+        if (file !== undefined) this.violate(`${step} has destroyed the last copy of ${file} (${why})`)
+      }
     }
   }
 
@@ -110,19 +112,22 @@ export class World {
       this.violate('old data is deleted, and no point has it sound')
   }
 
-  /** Returns the whole points of which each file is sound in some repository that has the point. */
-  surviving(stores = this.stores()): Set<string> {
-    const copies = stores.flatMap(store => {
+  /** Tells whether each file of a point is sound in some repository that has the point. */
+  survives({ key, files }: Made): boolean {
+    const sound = this.#soundFiles()
+    return [...Object.keys(files), `/${POINT_FILE}`].every(path => sound.has(`${key} ${path}`))
+  }
+
+  /** A point with a damaged picture still has its database, so each file counts by itself. */
+  #soundFiles(): Set<string> {
+    const files = new Set<string>()
+    for (const store of this.stores()) {
       const blobs = store.soundBlobs()
-      return store
-        .listed()
-        .flatMap(one => (one.tags.includes('whole') ? { key: keyOf(one), files: one.files, blobs } : []))
-    })
-    const isSound = (all: typeof copies): boolean =>
-      Object.values(all[0].files).every(blob => all.some(({ blobs }) => blobs.has(blob)))
-    return new Set(
-      [...Map.groupBy(copies, ({ key }) => key)].flatMap(([key, all]) => (isSound(all) ? key : [])),
-    )
+      for (const snapshot of store.listed().filter(({ tags }) => tags.includes('whole')))
+        for (const [path, blob] of Object.entries(snapshot.files))
+          if (blobs.has(blob)) files.add(`${keyOf(snapshot)} ${path}`)
+    }
+    return files
   }
 }
 

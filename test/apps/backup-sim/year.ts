@@ -271,11 +271,8 @@ class Year {
       await this.#live(15 * MINUTE)
     }
     if (this.#drill !== undefined) world.destroy(this.#drill)
-    const surviving = world.surviving()
     const due = new Map(
-      promised(world.made, trueNow()).flatMap(point =>
-        surviving.has(point.key) ? [[point.key, point]] : [],
-      ),
+      promised(world.made, trueNow()).flatMap(point => (world.survives(point) ? [[point.key, point]] : [])),
     )
     if (!(trueNow() - world.made.at(-1)?.at < HOUR && due.has(world.made.at(-1).key)))
       return world.violate('backups have ceased')

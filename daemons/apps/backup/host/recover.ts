@@ -4,6 +4,7 @@ import { checkKit } from '#lib/apps/backup/offsite.ts'
 import { timeText } from '#lib/apps/backup/points.ts'
 import type { Policy } from '#lib/apps/backup/settings.ts'
 import type { RecoverBody, RecoveryBody } from '#lib/apps/backup/shapes.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { allApps } from '../../api/host/apps.ts'
@@ -100,14 +101,8 @@ export class Recovery {
         error => body.failures.push(`${entry.name}: ${reasonOf(error, this.#context)}`),
       )
     // The roll-outs of an earlier call may still go on.
-    const rolling = apps.filter(
-      ({ name, head }) =>
-        (head.good === 0 || head.transfer !== undefined) &&
-        head.phase !== 'failed' &&
-        !head.phase.startsWith('remov') &&
-        !body.apps.includes(name),
-    )
-    return { ...body, apps: [...body.apps, ...rolling.map(({ name }) => name)] }
+    const rolling = apps.filter(isRolling).map(({ name }) => name)
+    return { ...body, apps: [...new Set([...body.apps, ...rolling])] }
   }
 
   async #checkHomes({ apps }: ClusterManifest): Promise<void> {
@@ -224,4 +219,8 @@ function requireEmpty(apps: readonly string[]): void {
       `recover needs a cluster without apps, and this one has ${apps.join(', ')}`,
       'fleetctl restore restores one app',
     )
+}
+
+function isRolling({ head: { good, transfer, phase } }: AppState): boolean {
+  return (good === 0 || transfer !== undefined) && phase !== 'failed' && !phase.startsWith('remov')
 }
