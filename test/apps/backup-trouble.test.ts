@@ -48,7 +48,12 @@ t.test('bad settings are refused in one line', LONG, async t => {
     'move -y shop core-09': '1 "core-09" is not a machine that is up; name one of core-01, core-02, core-03',
     'restore shop': '2 there is no terminal to ask on; add --yes',
   }
-  for (const [line, answer] of Object.entries(refusals)) t.equal(await fleetctl(line), `${answer}\n`)
+  for (const [line, answer] of Object.entries(refusals))
+    t.equal(
+      (await fleetctl(line)).replace(/(?<=^\d )(.*\n)+(?=.)/, ''),
+      `${answer}\n`,
+      'after the plan, if any',
+    )
   t.match(await fleetctl('backups shop --skip cache'), /^0 /)
   t.match(await fleetctl(`backups --to rest:http://127.0.0.1:${server.port} --kit shop.kit`), /^0 /)
   t.match(
@@ -85,7 +90,7 @@ t.test('missing data fails the point, and with it a deploy', LONG, async t => {
   await rename(`${site.volume(1)}.away`, site.volume(1))
 })
 
-t.test('a damaged pack is one trouble, and the next point is whole again', LONG, async t => {
+t.test('a damaged pack is one trouble, and is healed from off-site', LONG, async t => {
   await writeFile(`${site.volume(1)}/big`, randomBytes(3 << 20))
   t.match(await fleetctl('backup shop'), /^0 /)
   const [pack] = `${await runTool('find', [`${repository(2)}/data`, '-type', 'f', '-size', '+2M'])}`.split(
@@ -96,7 +101,7 @@ t.test('a damaged pack is one trouble, and the next point is whole again', LONG,
   await file.write('four', 1 << 20)
   t.match(
     await fleetctl('backup --test shop'),
-    /^1 .*a check found damage at core-02, which has cost 2 of \d points there/s,
+    /^1 .*a check found damage at core-02\. \d of \d points there were damaged, and are healed/s,
   )
   t.strictSame(await troubles(), ['backup damage shop'])
   t.match(await fleetctl('backup --test shop'), /^0 .*test: db passed\n$/s)
@@ -118,19 +123,22 @@ t.test('a bucket that is down is one trouble, and gets the newest point when it 
   t.match(await fleetctl('backups --every 168h'), /^0 /)
 })
 
-t.test('a full backup machine forgets all but two points, and then refuses', LONG, async t => {
-  await setFree(site.machine(2).root, 0.1)
-  await until(async () => (await namesIn(`${repository(2)}/snapshots`)).length === 2, WAIT_MS)
+t.test('a full backup machine forgets no point, and refuses new ones', LONG, async t => {
+  const points = async () =>
+    JSON.parse((await fleetctl('backups shop --json')).slice(2)).points.map(({ name }) => name)
+  t.match(await fleetctl('backups --to='), /^0 /)
+  const before = await points()
+  for (const number of [2, 3]) await setFree(site.machine(number).root, 0.1)
+  await untilTroubles('backup room core-02')
   await site.write(1, 'more rows')
   t.match(await fleetctl('backup shop'), /^1 .*core-02 has no room/s)
-  t.strictSame(await troubles(), ['backup room core-02'])
   t.strictSame(
-    cluster.containers.filter(name => name.startsWith('shop.')),
-    ['shop.db.r1.1'],
+    [await points(), cluster.containers.filter(name => name.startsWith('shop.'))],
+    [before, ['shop.db.r1.1']],
   )
-  await setFree(site.machine(2).root, undefined)
+  for (const number of [2, 3]) await setFree(site.machine(number).root, undefined)
   await untilTroubles()
-  t.match(await fleetctl('backup shop'), /^0 /)
+  t.match(await fleetctl('backup shop'), /^0 .*is on core-02/s)
 })
 
 t.test('another backup machine takes over, and collects the points of the first', LONG, async t => {

@@ -82,11 +82,6 @@ export function appRoutes(parts: Parts): Route[] {
     unlocked: () => unlockedMachines(parts),
     unreachable: async () => (await parts.mesh?.unreachable()) ?? [],
   })
-  const route = (
-    method: string,
-    path: string,
-    answer: (exchange: Exchange, name: string) => Promise<void>,
-  ): Route => ({ method, path, answer })
   return [
     pullRoute(parts),
     route('GET', '/v1/apps', async exchange => exchange.send(await listing(parts))),
@@ -133,6 +128,14 @@ export function appRoutes(parts: Parts): Route[] {
     ),
     route('POST', '/v1/uploads', exchange => upload(parts, exchange)),
   ]
+}
+
+function route(
+  method: string,
+  path: string,
+  answer: (exchange: Exchange, name: string) => Promise<void>,
+): Route {
+  return { method, path, answer }
 }
 
 async function readRollback(exchange: Exchange): Promise<RollbackBody> {
