@@ -214,6 +214,11 @@ t.test('a full disk costs no point; the next go to another machine, or off-site'
     t.equal(namesIn(own(story)).length, 6)
     const failure = await reasonOf(() => cluster.ask('/apps/shop/point', {}))
     for (let hours = 0; hours < 3; hours++) await live(cluster, HOUR)
+    if (place === 'off-site') {
+      t.match((await cluster.troubles())['backup room core-02'], 'new points go off-site only')
+      t.ok(cluster.machines[1].stores.has('shop'), 'the second copy stays for a day')
+      await live(cluster, DAY)
+    }
     const { points } = await cluster.ask('/apps/shop/points', {})
     t.strictSame(
       [failure, points.map(({ places }) => `${places}`)],

@@ -185,7 +185,10 @@ t.test('points outlast their app until they are deleted', LONG, async t => {
   t.match(await fleetctl('restore -y shop --home core-01'), /^0 .*shop runs revision 1\n$/s)
   t.equal(await site.read(1), 'four rows')
   t.match(await fleetctl('undeploy -y --delete-data shop'), /^0 /)
-  t.match(await fleetctl('backups shop --delete -y'), /^0 The points of shop are deleted: core-0/)
+  t.match(
+    await fleetctl('backups shop --delete -y'),
+    /^0 All points of shop will be deleted at core-0.*The points of shop are deleted: core-0/s,
+  )
   t.match(await fleetctl('restore -y shop'), /^1 shop has no point;/)
   t.notMatch(laptop.printed + cluster.log, 'marked-41c7')
 })

@@ -99,13 +99,13 @@ await t.test(
         const fill =
           'set -- $(df -B1 --output=used,avail /var | tail -n 1); fallocate -l $(($2 - ($1 + $2) * 18 / 100)) /var/filler'
         t.equal(await lab.script('core-02', fill), '')
-        t.match(await lab.shown('backup', 'shop'), /^1 .*core-02 has no room/s)
+        t.match(await lab.shown('backup', 'shop'), /^0 .*point \d+ is off-site/s)
         t.match(await opened(t, /too little room/), {
           length: 1,
           0: /^core-02 has too little room for the backups of shop/,
         })
         await lab.script('core-02', 'rm /var/filler')
-        t.match(await lab.shown('backup', 'shop'), /^0 /)
+        t.match(await lab.shown('backup', 'shop'), /^0 .*is on core-02 and off-site/s)
       },
       async 'a bucket that is down gives one alert, and none of the three has stopped an app'(t) {
         await bucket.stop()

@@ -254,12 +254,14 @@ export class Keeper {
 
   async #handOver(app: string): Promise<void> {
     const { records, fleet, minuteMs } = this.#context
-    const { on, isDirect } = records.get(`home.${app}`) ?? {}
+    const { on, isDirect, crowded } = records.get(`home.${app}`) ?? {}
     if (!isFormer(this.#context, app)) return void this.#retryAt.delete(`offer ${app}`)
     if (!isDirect && !fleet.view()?.machines.has(on!.id)) return
-    // A home opens the repository a moment before it names this machine.
+    // A home opens the repository a moment before it names this machine. And a disk may be full for an hour, which is
+    // no reason to give up the second copy.
+    const minutes = crowded ? DAY_MINUTES : RETRY_MINUTES
     if (!this.#retryAt.has(`offer ${app}`))
-      this.#retryAt.set(`offer ${app}`, performance.now() + RETRY_MINUTES * minuteMs)
+      this.#retryAt.set(`offer ${app}`, performance.now() + minutes * minuteMs)
     await this.#attempt(`offer ${app}`, OFFER_MINUTES, () =>
       offer(this.#context, this.#places, this.remover, app),
     )

@@ -216,8 +216,6 @@ export class Maker {
     const { on, isDirect, parent, generation, number = 0 } = record
     if (on?.id === record.home.id && !isDirect)
       notes.push('its points are on its own disk, and do not survive that')
-    if (isDirect && (this.#context.fleet.view()?.machines.size ?? 0) > 1)
-      notes.push('its points go off-site only, since no other machine can take them')
     if (this.#recordOf(app) === undefined) throw new UserError(`${app} has another home now`)
     // The number is spent first: a point may become whole although this daemon never hears of it.
     await records.put(`home.${app}`, { ...record, notes })
@@ -240,9 +238,11 @@ export class Maker {
 
   /** `#aim` returns the repository for the next point, and the record with its parent and number. */
   async #aim(app: string, old: HomeRecord, isUrgent: boolean) {
-    const on = await this.#keeperOf(app, old, isUrgent)
+    const { on, full } = await this.#keeperOf(app, old, isUrgent)
     const offsite = on.id === old.home.id ? writableOffsite(this.#context.records) : undefined
     const [place, isDirect] = [offsite === undefined ? on.id : `offsite ${offsite.since}`, offsite && true]
+    const crowded =
+      isDirect && full ? { machine: full.name, since: old.crowded?.since ?? Date.now() } : undefined
     const isKnown = old.parent !== undefined && place === old.place
     const { parent, newest }: Opened = isKnown
       ? old
@@ -255,16 +255,20 @@ export class Maker {
     }
     const number = Math.max(old.number ?? 0, newest?.number ?? 0) + 1
     return {
-      record: defined<HomeRecord>({ ...old, on, place, isDirect, parent, generation, number }),
+      record: defined<HomeRecord>({ ...old, on, place, isDirect, crowded, parent, generation, number }),
       repository: offsite ? await this.#places.offsite(offsite, app) : this.#places.on(on, app),
     }
   }
 
   /** `#keeperOf` returns the backup machine: the user's, the present one, the other with the most room, or this. */
-  async #keeperOf(app: string, record: HomeRecord, isUrgent: boolean): Promise<Machine> {
+  async #keeperOf(
+    app: string,
+    record: HomeRecord,
+    isUrgent: boolean,
+  ): Promise<{ on: Machine; full?: Site | undefined }> {
     const { fleet, records, machine, minuteMs } = this.#context
     const [view, { on: present, isRefused, bytes = 0 }] = [fleet.view(), record]
-    if (view === undefined) return present ?? this.#places.self()
+    if (view === undefined) return { on: present ?? this.#places.self() }
     // A new one gets the history too, and must not be full again at once.
     const needed = Math.max(bytes, records.get(`keeper.${app}`)?.bytes ?? 0)
     const hasRoom = ({ id, usage }: Site): boolean =>
@@ -278,7 +282,7 @@ export class Maker {
       if (!hasRoom(site)) full.push(site)
       else {
         this.#awaySince.delete(app)
-        return machineOf(site)
+        return { on: machineOf(site) }
       }
     }
     const isAway =
@@ -295,8 +299,9 @@ export class Maker {
       .filter(({ id, state }) => id !== machine.id && state === 'ready')
       .sort((a, b) => spareBytes(b.usage) - spareBytes(a.usage))
     // This machine writes off-site. Without that place a crowded machine is better than its own disk, and reports itself.
-    const last = writableOffsite(records) ? undefined : (full.at(-1) ?? others[0])
-    return machineOf(others.find(hasRoom) ?? last ?? this.#places.self())
+    const crowded = full.at(-1) ?? others[0]
+    const on = others.find(hasRoom) ?? (writableOffsite(records) ? undefined : crowded) ?? this.#places.self()
+    return { on: machineOf(on), full: crowded }
   }
 }
 

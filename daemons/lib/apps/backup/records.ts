@@ -19,6 +19,8 @@ export interface HomeRecord {
   on?: Machine
   /** The home writes off-site itself. */
   isDirect?: boolean
+  /** It does so because this machine, which would be its backup machine, has no room. */
+  crowded?: { machine: string; since: number }
   /** Timed points were off at the last look. */
   isOff?: boolean
   last?: Point

@@ -75,8 +75,8 @@ export interface BackupRow {
     offsite?: Problem
     /** A check has found damage. */
     damage?: Problem
-    /** The backup machine is nearly full, or refuses new points. */
-    room?: Problem
+    /** The backup machine is nearly full, or refuses new points. `machine` names it if the points go off-site only. */
+    room?: Problem & { machine?: string }
     /** Old points have not been removed for days. */
     prune?: Problem
     /** The data has lost most of its size. `point` is the last one before that. */

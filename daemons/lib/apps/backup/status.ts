@@ -9,6 +9,7 @@ import type { BackupRow, BackupsBody, Point, Problem } from './shapes.ts'
 export const CLUSTER_MINUTES = 60
 /** A place may be away for a day or two, and loses nothing by being pruned later. */
 const UNPRUNED_MINUTES_MAX = 3 * 24 * 60
+const CROWDED = 'new points go off-site only. Free some room there, or add a machine'
 const TAKEN =
   'another cluster has been recovered from this place, so this one writes there no more. Choose another by --to'
 
@@ -76,7 +77,10 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
       point: everyMs > 0 && lack !== undefined ? { since, why: lack } : isLive ? record?.problem : undefined,
       offsite: offsiteProblem(kept.offsiteProblem, scene),
       damage: kept.damage && { since: kept.damage.since, why: kept.damage.why },
-      room: kept.room && { since: kept.room.since, why: kept.room.why },
+      room:
+        isLive && record?.crowded
+          ? { ...record.crowded, why: CROWDED }
+          : kept.room && { since: kept.room.since, why: kept.room.why },
       prune: pruneProblem(kept.pruneProblem, scene),
       shrunk: isLive ? shrunkOf(record) : undefined,
       pace: everyMs > 0 && paceMs > everyMs ? { since: record!.triedAt, why: slow } : undefined,

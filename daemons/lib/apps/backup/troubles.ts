@@ -34,13 +34,16 @@ function isLateOffsite({ offsiteOverdueAt, offsite }: BackupRow, now: number): b
 
 function roomTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] {
   const crowded = rows.filter(({ problems }) => problems.room !== undefined)
-  return [...Map.groupBy(crowded, ({ on }) => on?.name ?? '')].map(([machine, group]) => ({
-    key: `backup room ${machine}`,
-    level: group.some(row => isLate(row, now)) ? 'bad' : 'warn',
-    what: `${machine} has too little room for the backups of ${namesOf(group)}`,
-    ...group[0]!.problems.room!,
-    command: 'fleetctl backups',
-  }))
+  return [...Map.groupBy(crowded, ({ on, problems }) => problems.room!.machine ?? on?.name ?? '')].map(
+    ([machine, group]) => ({
+      key: `backup room ${machine}`,
+      level: group.some(row => isLate(row, now)) ? 'bad' : 'warn',
+      what: `${machine} has too little room for the backups of ${namesOf(group)}`,
+      since: group[0]!.problems.room!.since,
+      why: group[0]!.problems.room!.why,
+      command: 'fleetctl backups',
+    }),
+  )
 }
 
 function offsiteTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] {
