@@ -292,6 +292,8 @@ t.test('after any wait the drain and the last check are repeated', async t => {
   const read = state => (state.isBroken && delete state.isBroken ? fail() : undefined)
   const { acts } = await run({ hooks: { confirm: once(breakEtcd), read } })
   t.equal(acts, 'record, lock, drain, confirm, drain, confirm, leave, reboot')
+  const bare = await run({ hooks: { confirm: logIn, areDeployed: () => false } })
+  t.equal(bare.acts, 'record, lock, confirm, warn, confirm, reboot', 'without apps')
 })
 
 t.test('they are also repeated after a restart that was called off without a wait', async t => {

@@ -3,12 +3,15 @@ import { DRAINED_KEY } from '#lib/fleet/drain.ts'
 import type { PlannedRestart } from '../../../daemons/apps/restart/restart.ts'
 import { type Apps, attempt, DRAIN_LOOK_MS, Drain } from '../../../daemons/locksmith/core/apps.ts'
 import type { Random } from '../../sim/world/random.ts'
+import { isSlow } from './apps.ts'
 import type { Judge } from './judge.ts'
 import type { Host, World } from './world.ts'
 
 /** The chance, in each second, of a drain by hand and of a restart for an update. */
 const DRAIN_CHANCE = 0.01
 const RESTART_CHANCE = 0.015
+/** The chance, in each second of a slow job, that its own machine is to restart. */
+const UNDER_JOB_CHANCE = 0.02
 const DRAINED_MS_MAX = 120_000
 const BOOT_MS_MAX = 70_000
 
@@ -42,6 +45,9 @@ export class Operator {
     const due = this.#due.filter(({ at }) => at <= world.now)
     this.#due = this.#due.filter(({ at }) => at > world.now)
     for (const { work } of due) await work()
+    const busy = world.hosts.values().find(runsSlowJob)
+    if (busy !== undefined && !this.#isRestarting && random.chance(UNDER_JOB_CHANCE))
+      this.begin('restart', busy)
     if (!isOn) return
     for (const [id, endAt] of this.#drained) if (endAt <= world.now) this.#mark(id, undefined)
     if (!this.#isActive) return
@@ -49,10 +55,10 @@ export class Operator {
     if (random.chance(RESTART_CHANCE)) this.begin('restart')
   }
 
-  /** Drains or restarts any machine now. */
-  begin(work: 'drain' | 'restart'): void {
+  /** Drains or restarts a machine now; without `chosen`, any. */
+  begin(work: 'drain' | 'restart', chosen?: Host): void {
     const [world, random] = [this.#world, this.#random]
-    const host = random.pick([...world.hosts.values()])
+    const host = chosen ?? random.pick([...world.hosts.values()])
     if (work === 'drain') this.#mark(host.machine.id, random.between(5_000, DRAINED_MS_MAX))
     if (work === 'drain' || this.#isRestarting || host.appd === undefined) return
     this.#isRestarting = true
@@ -119,6 +125,12 @@ export class Operator {
     }
     this.#due.push({ at: world.now + this.#random.between(5_000, BOOT_MS_MAX), work })
   }
+}
+
+function runsSlowJob({ machine: { systemd } }: Host): boolean {
+  return systemd.alive.some(
+    unit => systemd.units.get(unit)?.active === 'activating' && isSlow(systemd.files.get(unit) ?? ''),
+  )
 }
 
 /** `appsOf` is a machine's appd as locksmith sees it: each failure is an answer that does not come. */

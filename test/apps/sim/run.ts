@@ -14,7 +14,7 @@ const SECOND_MS = 1_000
 /** Faults begin only in the first part of a roll-out, so that it can end. */
 const STORM_MS = 60_000
 /** Two deadlines of ten minutes, there and back, four slow jobs in a row, and time for faults. */
-const END_MS_MAX = 105 * 60_000
+const END_MS_MAX = 115 * 60_000
 /** At rest and without faults, fleet and the leader have so long to put each unit in its place. */
 const SETTLE_MS_MAX = 400_000
 /** An app at rest gets faults for this long, after some of its roll-outs. */

@@ -15,7 +15,7 @@ export interface Witness {
 
 const START_MS_MAX = 4_000
 /** This outlasts the deadlines of a roll-out and of a drain. */
-const SLOW_JOB_MS = 16 * 60_000
+const SLOW_JOB_MS = 18 * 60_000
 const STOP_MS_MAX = 6_000
 const RESTART_MS = 3_000
 const LATE_MS = 3_000

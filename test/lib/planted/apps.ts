@@ -60,13 +60,14 @@ export const APPS_BUGS: readonly AppsBug[] = [
   {
     name: 'jobHasDeadline',
     checkers: ['sound-failed'],
-    seed: 1,
+    seed: 12,
     edits: edits(`${ROLLOUT}/timers.ts`, ['this.#unitWork.length > 0 || ', '']),
   },
   {
+    // A job that is cut off again and again never ends.
     name: 'restartCutsJob',
-    checkers: ['job-cut'],
-    seed: 1,
+    checkers: ['job-cut', 'ends'],
+    seed: 8,
     edits: edits('daemons/locksmith/core/apps.ts', ['if (work.length === 0) return look', 'return look']),
   },
   {

@@ -9,6 +9,7 @@ import { BACKUP_LOSSES } from '../../planted/losses-backup.ts'
 import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
+import { RESTART_LOSSES } from '../../planted/losses-restart.ts'
 import { SERVERS_LOSSES } from '../../planted/losses-servers.ts'
 import { SNAPSHOT_LOSSES } from '../../planted/losses-snapshot.ts'
 import { MESH_CONFIG_MISTAKES } from '../../planted/mesh-config.ts'
@@ -34,6 +35,7 @@ export const LOSSES: readonly Mistake[] = [
   ...SERVERS_LOSSES,
   ...ETCD_LOSSES,
   ...GUARDS_LOSSES,
+  ...RESTART_LOSSES,
 ]
 
 /** `MISTAKES` holds the bugs that ordinary test files must find. */

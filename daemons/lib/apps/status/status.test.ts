@@ -95,6 +95,27 @@ t.test('each trouble has its reason', async t => {
   t.match(rows()[0], /^agent 1\/2 failed on core-2/)
 })
 
+t.test("a cause has its code, and none of the container's words", async t => {
+  const unhealthy = new Map([['2', new Map([[WEB, { unhealthy: 'bad page' }]])]])
+  for (const [spoil, kind, text] of [
+    [({ report }) => report(WEB, 'failed', 'failed'), 'other', 'failed on core-2'],
+    [({ view }) => Object.assign(view, { containers: unhealthy }), 'check', 'unhealthy on core-2'],
+    [
+      ({ view }) => Object.assign(view.units.get(WEB), { machineID: '', reason: 'no room' }),
+      'unplaced',
+      'no room',
+    ],
+    [({ view }) => view.machines.delete('1'), 'home', 'waits for core-1, which has its data'],
+  ]) {
+    const one = scene()
+    spoil(one)
+    t.strictSame(
+      one.status().services.flatMap(({ cause }) => cause ?? []),
+      [{ kind, text }],
+    )
+  }
+})
+
 t.test('a roll-out', async t => {
   const { head, rows, report } = scene()
   Object.assign(head, { phase: 'rolling', touched: ['job', 'web'] })
