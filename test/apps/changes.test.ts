@@ -169,6 +169,18 @@ t.test('a dry run shows the plan and changes nothing, whatever flags stand besid
   t.strictSame(await everything(), before)
 })
 
+t.test('a dry run of deploy builds nothing', async t => {
+  await writeFile('Dockerfile', 'FROM scratch\n')
+  await write(
+    { image: 'web:2', environment: { A: 'secret-2' } },
+    { own: { image: undefined, build: { context: laptop.folder } } },
+  )
+  const before = await everything()
+  const { status, out, err } = await fleetctl('deploy --dry-run')
+  t.match(out, /\+ own +built here\n.*note: a dry run does not build shop-own\./s)
+  t.strictSame([status, err, await everything()], [0, '', before])
+})
+
 t.test('a dry run of alerts sends no test, and shows only hosts', async t => {
   await using hooks = await listener()
   const { status, out } = await fleetctl(

@@ -9,6 +9,7 @@ import { BACKUP_LOSSES } from '../../planted/losses-backup.ts'
 import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
+import { PLANS_LOSSES } from '../../planted/losses-plans.ts'
 import { RESTART_LOSSES } from '../../planted/losses-restart.ts'
 import { SERVERS_LOSSES } from '../../planted/losses-servers.ts'
 import { SNAPSHOT_LOSSES } from '../../planted/losses-snapshot.ts'
@@ -29,6 +30,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 /** `LOSSES` holds the mistakes that lose data or open a port. A test of `npm test` must find each. */
 export const LOSSES: readonly Mistake[] = [
   ...APPS_LOSSES,
+  ...PLANS_LOSSES,
   ...BACKUP_LOSSES,
   ...DISKS_LOSSES,
   ...SNAPSHOT_LOSSES,
