@@ -64,17 +64,17 @@ No ping is set, so nobody hears of a dead cluster: fleetctl alerts --ping URL\n`
   for (const [words, answer] of [
     [
       `--to http://${hooks.host}/SECRET-gone`,
-      /^1 .*core-01 cannot send the test to 127.0.0.1:\d+ \(it answers with status 404\); nothing was changed\n$/,
+      /^1 .*core-01 cannot send the test to 127.0.0.1:\d+ \(it answers with status 404\); nothing was changed\n$/s,
     ],
-    [`--to https://${hooks.host}/SECRET`, /^1 .*\(it does not speak TLS\); nothing was changed\n$/],
+    [`--to https://${hooks.host}/SECRET`, /^1 .*\(it does not speak TLS\); nothing was changed\n$/s],
     [
       `--ping http://${hooks.host}/SECRET-gone`,
-      /^1 .*cannot ping 127.0.0.1:\d+ \(it answers with status 404\); nothing was changed\n$/,
+      /^1 .*cannot ping 127.0.0.1:\d+ \(it answers with status 404\); nothing was changed\n$/s,
     ],
     ['--to mailto:SECRET', /^1 .*a URL of --to is invalid; write it as .*\n$/],
     [`http://${hooks.host}/SECRET`, /^2 .*put --to before each URL\n$/],
     ['--mute soon', /^2 .*--mute is invalid/],
-    ['--test', /^1 .*alerts are not set; begin with/],
+    ['--test', /^1 .*alerts are not set; begin with/s],
   ])
     t.match(await laptop.fleetctl(`alerts ${words}`), answer)
   t.equal(await laptop.fleetctl('alerts'), unset)
@@ -91,7 +91,11 @@ test('each kind of URL gets a test, and appd is kept running without an app', as
     await laptop.fleetctl(
       `alerts --to ${urls.join(' --to ')} --ping http://${hooks.host}${PING} --name Büro`,
     ),
-    `0 Alerts of Büro go to 127.0.0.1:${ntfy.port} (text): the test was delivered
+    `0 alerts are to go to 127.0.0.1:${ntfy.port}, ${hooks.host}, ${hooks.host}
+the ping is to go to ${hooks.host}
+the cluster's name in messages is to be "Büro"
+a test is to be sent to 127.0.0.1:${ntfy.port}, ${hooks.host}, ${hooks.host}, ${hooks.host}
+Alerts of Büro go to 127.0.0.1:${ntfy.port} (text): the test was delivered
 Alerts of Büro go to ${hooks.host} (slack): the test was delivered
 Alerts of Büro go to ${hooks.host} (json): the test was delivered
 The ping goes to ${hooks.host}\n`,
