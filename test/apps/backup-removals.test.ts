@@ -244,7 +244,7 @@ t.test('a former backup machine deletes its repository only after each step has 
     async ({ world, former, next }, step) => {
       // A copy that fails is tried again, point by point.
       const isMended =
-        step === undefined || (namesIn(next.stores.get('shop')).length === 4 && /^[56]:/.test(step))
+        step === undefined || (namesIn(next.stores.get('shop')).length === 4 && /^[67]:/.test(step))
       t.strictSame([world.violations, former.stores.has('shop')], [[], !isMended], step)
       await pass(HOUR)
       await former.look('keeper')
@@ -292,6 +292,22 @@ t.test('a former backup machine keeps its repository on any doubt', async t => {
     t.ok(story.former.stores.has('shop'), name)
   }
 })
+
+t.test(
+  'a former backup machine heals the present one, and an older release is not told to delete',
+  async t => {
+    const story = await changeKeeper()
+    const { cluster, former, next } = story
+    damagePicture(story, next.stores.get('shop'))
+    cluster.home.isUp = false
+    t.match(
+      await reasonOf(() => next.ask('/site/shop/collect', { from: { id: former.id } })),
+      'so those on core-02 stay',
+    )
+    for (let days = 0; days < 3; days++) await live(cluster, DAY)
+    t.strictSame([namesIn(next.stores.get('shop')), former.stores.has('shop')], [[...THREE, '4g0'], false])
+  },
+)
 
 t.test('points are not handed over to the disk of the data, and a short absence changes nothing', async t => {
   const { cluster } = await begin(t, { hasOffsite: false })
@@ -367,6 +383,18 @@ t.test('missing data and a former home make no point', async t => {
   t.equal(world.made.length, count)
 })
 
+t.test('no point is made of data that is being deleted', async t => {
+  const story = await begin(t)
+  const { world, cluster } = story
+  world.beforeStep = step =>
+    void (
+      step.startsWith('backup at') &&
+      cluster.setHead({ ...cluster.app.head, phase: 'removing', deletesData: true })
+    )
+  t.match(await reasonOf(() => cluster.ask('/apps/shop/point', {})), 'is being deleted')
+  t.strictSame(namesIn(own(story)), THREE)
+})
+
 t.test('--delete deletes in all places, or in none', async t => {
   const story = await begin(t)
   const { world, cluster } = story
@@ -382,7 +410,8 @@ t.test('--delete deletes in all places, or in none', async t => {
   t.match(await remove(), 'nothing is deleted while a restore')
   cluster.setHead(head)
   t.strictSame([namesIn(own(story)), namesIn(world.offsite)], [THREE, THREE])
-  t.strictSame(await cluster.ask('/apps/shop/delete', {}), ['core-02', 'off-site'])
+  for (const machine of cluster.machines) machine.restart()
+  t.strictSame(await cluster.ask('/apps/shop/delete', {}), ['core-02', 'off-site'], 'also in a new daemon')
   t.strictSame([keeper.stores.has('shop'), namesIn(world.offsite)], [false, []])
 })
 

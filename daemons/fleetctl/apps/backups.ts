@@ -2,7 +2,7 @@
 
 import { sizeText, timeText } from '#lib/apps/backup/points.ts'
 import type { BackupRow, BackupsBody, MachineRow, PointsBody, RestoreTest } from '#lib/apps/backup/shapes.ts'
-import { backupTroubles } from '#lib/apps/backup/troubles.ts'
+import { backupTroubles, makingText } from '#lib/apps/backup/troubles.ts'
 import { formatDuration } from '#lib/cli/duration.ts'
 import { columns } from './text.ts'
 
@@ -45,7 +45,7 @@ export function backupsLines(body: BackupsBody, machines: readonly MachineRow[],
         ]
       : []),
     ...[...apps, ...(cluster ? [cluster] : [])].flatMap(row =>
-      remarksOf(row).map(line => `note: ${row.name}: ${line}`),
+      remarksOf(row, now).map(line => `note: ${row.name}: ${line}`),
     ),
     ...machines.flatMap(machine => oldLines(machine)),
     ...troubleLines(body, now),
@@ -88,7 +88,7 @@ export function pointsLines(
     ...[
       ...notes,
       ...(policy.pauses ? [pause] : []),
-      ...remarksOf(row),
+      ...remarksOf(row, now),
       ...(row.test?.why && !row.test.hasFailed ? [row.test.why] : []),
     ].map(line => `note: ${line}`),
     ...machines.flatMap(machine => oldLines(machine, row.name)),
@@ -114,9 +114,11 @@ function troubleLines(body: BackupsBody, now: number): string[] {
 }
 
 /** A failure is told here until it has made a backup overdue. */
-function remarksOf({ notes, problems: { point, offsite } }: BackupRow): string[] {
+function remarksOf(row: BackupRow, now: number): string[] {
+  const { point, offsite } = row.problems
   return [
-    ...notes,
+    ...row.notes,
+    ...[makingText(row, now) ?? []].flat(),
     ...(point ? [`no new point: ${point.why}`] : []),
     ...(offsite ? [`no copy off-site: ${offsite.why}`] : []),
   ]

@@ -109,7 +109,7 @@ export class Machine {
       tools: {
         marker: this.root,
         prefix: [],
-        work: name => this.#work(name),
+        work: (name, signal) => this.#work(name, signal),
         usageOf: async () => this.#usage(),
       },
       keys: { get: () => Promise.reject(new EtcdError(ErrorCode.keyNotFound, '', '', 0)) },
@@ -250,7 +250,7 @@ export class Machine {
   }
 
   /** Stands in for orlop-backup. */
-  async #work(name: string): Promise<void> {
+  async #work(name: string, signal: AbortSignal): Promise<void> {
     const folder = `${this.root}${RUN_FOLDER}/${name}`
     const order = JSON.parse(readFileSync(`${folder}/order.json`, 'utf8'))
     const failed = error =>
@@ -259,12 +259,12 @@ export class Machine {
       order.kind === 'keys'
         ? { result: [] }
         : order.kind === 'points'
-          ? { result: [{ tookMs: 0, ...(await this.#makePoint(order.points[0]).catch(failed)) }] }
+          ? { result: [{ tookMs: 0, ...(await this.#makePoint(order.points[0], signal).catch(failed)) }] }
           : await this.#unpack(order).then(result => ({ result }), failed)
     writeFileSync(`${folder}/result.json`, JSON.stringify(answer))
   }
 
-  async #makePoint({ access, tags, manifest, parent, data }) {
+  async #makePoint({ access, tags, manifest, parent, data }, signal: AbortSignal) {
     const [repository, at, { world }] = [
       this.#repositories.get(access.env.RESTIC_REPOSITORY),
       Date.now(),
@@ -272,6 +272,7 @@ export class Machine {
     ]
     const own = PLACE in data ? this.data : {}
     const id = await world.step(`backup at ${access.place}`, async () => {
+      signal.throwIfAborted()
       if (parent !== undefined) repository.restore(parent)
       return repository.backup({ ...own, [`/${POINT_FILE}`]: manifest }, tags, at)
     })

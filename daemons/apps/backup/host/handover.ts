@@ -18,6 +18,9 @@ export interface Collected {
   isVerified?: boolean
 }
 
+/** `Unsound` says that a repository has damage of which no check knows yet. */
+export class Unsound extends UserError {}
+
 /** `isFormer` tells whether this machine's repository of an app gets no more points. In doubt it does. */
 export function isFormer({ records, machine }: Context, app: string): boolean {
   const { on, isDirect } = records.get(`home.${app}`) ?? {}
@@ -28,8 +31,16 @@ export function isFormer({ records, machine }: Context, app: string): boolean {
 export async function offer(context: Context, places: Places, remover: Remover, app: string): Promise<void> {
   const { records } = context
   const [own, { on, isDirect, home }] = [places.own(app), records.get(`home.${app}`)!]
+  const isOnHome = !isDirect && on!.id === home.id
+  // The home takes another backup machine as soon as there is one, which may be this again.
+  if (isOnHome) return
   const before = (await own.snapshotIds()).sort()
-  const { isVerified = false } = await places.ask<Collected>(on!, app, 'collect', { from: places.self() })
+  // Reading back may be a download of everything, and is of no use while this repository stays anyway.
+  const isKept = before.length !== (await own.points()).length
+  const { isVerified = false } = await places.ask<Collected>(on!, app, 'collect', {
+    from: places.self(),
+    isKept,
+  })
   const verdict = await remover.handOver(app, async () => {
     const offsite = writableOffsite(records)
     const target = isDirect ? offsite && (await places.offsite(offsite, app)) : places.on(on!, app)
@@ -38,19 +49,26 @@ export async function offer(context: Context, places: Places, remover: Remover, 
     const isSame = now?.on?.id === on!.id && now.isDirect === isDirect && `${ids.sort()}` === `${before}`
     if (present === undefined || !isSame || !isFormer(context, app))
       throw new UserError(`the backups of ${app} have changed meanwhile`)
-    const [isOnHome, retention] = [!isDirect && on!.id === home.id, retentionOf(context, app)]
+    const retention = retentionOf(context, app)
     return { kind: 'handed over', offered, snapshots: ids.length, present, isVerified, isOnHome, retention }
   })
   if (verdict.kind !== 'remove') throw new UserError(`its former repository stays, because ${verdict.why}`)
 }
 
-/** `collect` copies the points of a former backup machine into `own`, this one's repository. @throws UserError */
+/**
+ * `collect` copies the points of a former backup machine into `own`, this one's repository. It throws on any doubt, since
+ * a machine of an older release deletes its repository after each other answer.
+ *
+ * @param isKept that machine keeps its repository whatever the answer
+ * @throws UserError, Unsound
+ */
 export async function collect(
   context: Context,
   places: Places,
   app: string,
   from: Machine,
   own: Repository,
+  isKept: boolean,
 ): Promise<Collected> {
   const { records } = context
   const [{ isDirect }, retention] = [records.get(`home.${app}`)!, retentionOf(context, app)]
@@ -65,6 +83,12 @@ export async function collect(
     missing(offered.filter(mayGo), await own.points(), retention.keep, retention),
   )
   if (failure !== undefined) throw failure
-  if (lacking({ offered, present: await own.points(), retention }).length > 0) return {}
-  return { isVerified: (await inspect(own, 'all')).kind === 'sound' }
+  if (isKept) return {}
+  const names = lacking({ offered, present: await own.points(), retention })
+  if (names.length > 0)
+    throw new UserError(`the points ${names.join(', ')} are damaged or of a drill, and stay on ${from.name}`)
+  const doubt = `the backups of ${app} at ${own.access.place} are damaged, so those on ${from.name} stay`
+  if (records.get(`keeper.${app}`)?.damage !== undefined) throw new UserError(doubt)
+  if ((await inspect(own, 'all')).kind !== 'sound') throw new Unsound(doubt)
+  return { isVerified: true }
 }

@@ -35,12 +35,13 @@ export class Holds {
     this.#holds.delete(id)
   }
 
-  isRead(app: string): boolean {
+  /** @param isSure leaves out readers that may exist. An idle daemon ends, so a user's command often meets a new one */
+  isRead(app: string, isSure = false): boolean {
     const { store, minuteMs } = this.#context
     const now = performance.now()
     for (const [id, { until }] of this.#holds) if (until < now) this.#holds.delete(id)
     return (
-      now - this.#startedAt < UNKNOWN_MINUTES * minuteMs ||
+      (!isSure && now - this.#startedAt < UNKNOWN_MINUTES * minuteMs) ||
       // The head covers the time between the steps of a transfer, and a machine whose release holds nothing.
       store.apps()?.get(app)?.head.transfer !== undefined ||
       this.#holds.values().some(hold => hold.app === app)

@@ -158,12 +158,12 @@ export class Keeper {
   }
 
   /** Copies the points of a former backup machine, which may then delete its own. */
-  collect(app: string, from: Machine): Promise<Collected> {
+  collect(app: string, from: Machine, isKept = false): Promise<Collected> {
     return this.turns.take(async () => {
       if (!this.apps().includes(app)) throw new UserError(`this is not the backup machine of ${app}`)
       const [own] = await this.repositoriesOf(app)
       if (own === undefined) throw new UserError(`${app} has no repository to write to`)
-      return await collect(this.#context, this.#places, app, from, own)
+      return await collect(this.#context, this.#places, app, from, own, isKept)
     })
   }
 

@@ -10,7 +10,7 @@ import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
 import { Turns } from '#lib/turns.ts'
 import { STATUS } from '../restic/output.ts'
-import type { Failed, Made, PointOrder } from '../worker/orders.ts'
+import type { Failed, Made, Order, PointOrder, Results } from '../worker/orders.ts'
 import { contentsOf, sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
 import { saveImages } from './images.ts'
@@ -106,8 +106,7 @@ export class Maker {
     for (const job of jobs) drafts.push(await this.#draft(job, wish).catch(fail))
     const points = drafts.flatMap(draft => ('order' in draft ? draft.order : []))
     const order = { kind: 'points' as const, dockerSocket: `${root}/run/docker.sock`, points }
-    const results =
-      points.length === 0 ? [] : await runWorker(this.#context, 'points', order, wish).catch(fail)
+    const results = points.length === 0 ? [] : await this.#work(order, wish).catch(fail)
     const outcomes: (Outcome | Failed)[] = []
     for (const [at, draft] of drafts.entries()) {
       const result =
@@ -115,6 +114,21 @@ export class Maker {
       outcomes.push(await this.#record(jobs[at]!, draft as Draft, { tookMs: 0, ...result }, triedAt, wish))
     }
     return outcomes
+  }
+
+  /** `#work` ends when the data of an app is about to be deleted: a point of half of it would become the newest. */
+  #work(order: Order & { kind: 'points' }, { progress }: Wish): Promise<Results['points']> {
+    const { store } = this.#context
+    const deleted = new AbortController()
+    const look = (): void => {
+      if (order.points.some(({ app }) => store.apps()?.get(app)?.head.deletesData))
+        deleted.abort(new UserError('an app is being deleted'))
+    }
+    const unsubscribe = store.onChange(look)
+    look()
+    return runWorker(this.#context, 'points', order, { progress, signal: deleted.signal }).finally(
+      unsubscribe,
+    )
   }
 
   async #record(
@@ -128,7 +142,7 @@ export class Maker {
     const record = this.#recordOf(job.name)
     if (record === undefined)
       return 'error' in result ? result : { error: `${job.name} has another home now` }
-    const { parent: _, isRefused: _refused, problem, ...old } = record
+    const { parent: _, isRefused: _refused, begunAt: _begun, problem, ...old } = record
     if ('error' in result) {
       if (signal.aborted) return result
       if (problem?.why !== result.error) log(`${job.name}: no point: ${result.error}`)
@@ -218,7 +232,7 @@ export class Maker {
       notes.push('its points are on its own disk, and do not survive that')
     if (this.#recordOf(app) === undefined) throw new UserError(`${app} has another home now`)
     // The number is spent first: a point may become whole although this daemon never hears of it.
-    await records.put(`home.${app}`, { ...record, notes })
+    await records.put(`home.${app}`, { ...record, notes, begunAt: Date.now() })
     const point = { number, generation, revision: revision.number, cause }
     const order = {
       app,

@@ -177,7 +177,10 @@ export class Remover {
     return this.holds.alone(name, async () => {
       const removal = await look()
       const isCurrent = records.isFresh && store.apps() !== undefined
-      const verdict = judge(removal, { isRead: this.holds.isRead(name), isCurrent })
+      const verdict = judge(removal, {
+        isRead: this.holds.isRead(name, removal.kind === 'ordered'),
+        isCurrent,
+      })
       if (verdict.kind === 'remove') await remove(verdict.points)
       return verdict
     })

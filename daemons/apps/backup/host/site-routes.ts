@@ -16,6 +16,7 @@ import type { Incoming, Replacement } from '../../data/host/replace.ts'
 import { sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
 import { deleteDamagedHere } from './deletion.ts'
+import { Unsound } from './handover.ts'
 import { jobOf } from './jobs.ts'
 import type { Keeper } from './keeper.ts'
 import type { Maker } from './maker.ts'
@@ -115,10 +116,14 @@ export function siteRoutes(engine: Engine): Route[] {
         return keeper.recordOf(name)
       },
     ),
-    posted<{ from: Machine }>('/site/*/collect', async (name, { from }) => {
+    posted<{ from: Machine; isKept?: boolean }>('/site/*/collect', async (name, { from, isKept }) => {
       const machine = (await fleet.look()).machines.get(from?.id)
       if (machine === undefined) throw new Refusal(409, 'that machine is not up')
-      return await keeper.collect(name, machine)
+      return await keeper.collect(name, machine, isKept === true).catch(error => {
+        // The former machine's repository is one to heal from.
+        if (error instanceof Unsound) tester.suspect(name)
+        throw error
+      })
     }),
     posted('/site/*/delete', name => keeper.turns.take(() => keeper.remover.deleteRepository(name))),
     posted('/site/*/delete-damaged', name => deleteDamagedHere(engine, name)),

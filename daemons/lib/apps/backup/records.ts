@@ -39,6 +39,8 @@ export interface HomeRecord {
   /** The start and the duration of the last try. A point that had to read all files counts as 0. */
   triedAt: number
   tookMs: number
+  /** The start of the try that is under way. */
+  begunAt?: number
   /** Tries that have failed in a row. */
   failures: number
   problem?: Problem

@@ -62,6 +62,8 @@ export interface BackupRow {
   last?: Point
   /** The newest whole point that is off-site. */
   offsite?: Point
+  /** The start of the point that is being made. */
+  begunAt?: number
   /** The size of the repository. */
   bytes?: number
   test?: RestoreTest

@@ -153,3 +153,13 @@ t.test('a point that is dated ahead hides no failure', async t => {
   const { apps } = backupsOf({ get: name => records[name], apps: () => ['shop'] }, [shop], MINUTE, 0)
   t.equal(apps[0].overdueAt, 60 * MINUTE, 'nor does a setting that is')
 })
+
+t.test('a point that takes long is named as the reason', async t => {
+  t.strictSame(
+    troublesAt(90, {
+      'home.blog': record({ last: point(90) }),
+      'home.shop': record({ begunAt: 15 * MINUTE }),
+    }),
+    ['the backup of shop is overdue: a point was begun 75 minutes ago, and has not ended'],
+  )
+})

@@ -70,6 +70,7 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
     on: record?.on && !record.isDirect ? { id: record.on.id, name: record.on.name } : undefined,
     last: record?.last,
     offsite,
+    begunAt: isLive ? record?.begunAt : undefined,
     bytes: kept.bytes,
     test: kept.test,
     ...dues,

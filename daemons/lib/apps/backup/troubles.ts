@@ -1,6 +1,7 @@
 import { isAhead } from './schedule.ts'
 import type { BackupRow, BackupsBody, Problem } from './shapes.ts'
 
+const LONG_MINUTES = 10
 const AHEAD = 'its last point is dated in the future. Check the clocks of the machines'
 
 export interface BackupTrouble {
@@ -22,6 +23,12 @@ export function backupTroubles({ apps, cluster }: BackupsBody, now: number): Bac
 /** `isOverdue` tells whether either place has had no new point for too long. */
 export function isOverdue(row: BackupRow, now: number): boolean {
   return isLate(row, now) || isLateOffsite(row, now)
+}
+
+/** `makingText` says how long a point has been running, once that is worth a word. No deadline ends it. */
+export function makingText({ begunAt }: BackupRow, now: number): string | undefined {
+  const minutes = Math.floor((now - (begunAt ?? now)) / 60_000)
+  return minutes >= LONG_MINUTES ? `a point was begun ${minutes} minutes ago, and has not ended` : undefined
 }
 
 function isLate({ overdueAt, last }: BackupRow, now: number): boolean {
@@ -61,7 +68,9 @@ function own(row: BackupRow, now: number): BackupTrouble[] {
   const command = row.home === undefined ? 'fleetctl backups' : `fleetctl backups ${name}`
   const trouble = (kind: string, level: 'bad' | 'warn', what: string, problem: Problem | undefined) =>
     problem === undefined ? [] : [{ key: `backup ${kind} ${name}`, level, what, ...problem, command }]
-  const why = problems.point?.why ?? (isAhead(row.last?.at, now) ? AHEAD : 'no point has been made')
+  const why =
+    problems.point?.why ??
+    (isAhead(row.last?.at, now) ? AHEAD : (makingText(row, now) ?? 'no point has been made'))
   const late =
     isLate(row, now) && problems.room === undefined ? { since: Math.min(now, overdueAt!), why } : undefined
   const shrunk = problems.shrunk && {
