@@ -62,6 +62,19 @@ export class Disk {
     else fs.rmSync(`${this.#folder}/bin/sync.fails`)
   }
 
+  /** Lets the kernel's list say, for the rest of a test, that a disk is mounted at a path. */
+  mount(t: Test, path: string): void {
+    const calls = fs.promises as unknown as Record<string, Call>
+    const { readFile } = calls
+    const line = `1 0 8:1 / ${(this.root + path).replaceAll(' ', '\\040')} rw - ext4 /dev/sda1 rw`
+    calls.readFile = async (...args) => (args[0] === '/proc/self/mountinfo' ? line : await readFile!(...args))
+    syncBuiltinESMExports()
+    t.teardown(() => {
+      calls.readFile = readFile!
+      syncBuiltinESMExports()
+    })
+  }
+
   write(path: string, text: string): void {
     fs.mkdirSync(dirname(this.root + path), { recursive: true })
     fs.writeFileSync(this.root + path, text)

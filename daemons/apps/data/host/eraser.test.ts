@@ -151,3 +151,12 @@ for (const where of ['the home', 'a former home'])
       t.strictSame([wrong, faults > 10], [[], true], `${faults} faults`)
     },
   )
+
+t.test('a folder of the app stays if it holds old data that does', async t => {
+  const disk = await home(t)
+  const old = [{ path: `${disk.root}/srv/new/part.orlop-old-1`, generation: 1, isHeld: false, isOwn: false }]
+  disk.write('/srv/new/part.orlop-old-1/rows', 'older')
+  disk.write(LEDGER, JSON.stringify({ ...JSON.parse(readFileSync(disk.root + LEDGER, 'utf8')), old }))
+  await disk.data.deleteData('shop', KEYS)
+  t.equal(disk.rows()['/srv/new/part.orlop-old-1'], 'older')
+})

@@ -1,6 +1,16 @@
 // Each guard before a swap, a deletion of old data or a first start. replace.test.ts has the good ways.
 
-import { mkdirSync, readdirSync, readlinkSync, rmSync, symlinkSync, utimesSync } from 'node:fs'
+import {
+  chmodSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs'
 import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import { isDeepStrictEqual } from 'node:util'
@@ -225,4 +235,143 @@ t.test('an upload stays for as long as a roll-out awaits it', async t => {
   await disk.data.sweepUploads()
   await t.resolves(disk.data.readUpload(upload))
   await t.rejects(disk.data.readUpload('../.ledgers/shop.json'), /invalid ID/)
+})
+
+t.test('a folder with a disk below it is neither replaced, set aside nor deleted as old data', async t => {
+  const incoming = { app: 'shop', data: SHOP.data, disks: {}, bytes: 0 }
+  await t.test('present data', async t => {
+    const disk = await home(t)
+    disk.mount(t, '/srv/new/a disk')
+    t.match(await disk.replacement.refusals(incoming), [/^\/srv\/new is or has a mount point/])
+    await disk.tend('shop', MOVED)
+    t.strictSame(disk.rows(), { '/srv/new': 'shop', 'shop_db/_data.orlop-old-1': 'shop' })
+  })
+  await t.test('old data', async t => {
+    const disk = await home(t)
+    await disk.replacement.noteSaved('shop', 1)
+    await disk.tend('shop', MOVED)
+    disk.mount(t, '/srv/new.orlop-old-1/a disk')
+    await disk.tend('shop', MOVED, 2)
+    await disk.data.deleteLeftovers('shop', MOVED)
+    t.strictSame(disk.rows(), { '/srv/new.orlop-old-1': 'shop' })
+  })
+})
+
+t.test('a name that old data has had is forgotten with it', async t => {
+  const disk = await home(t)
+  await disk.replacement.noteSaved('shop', 1)
+  await disk.tend('shop', MOVED)
+  await disk.tend('shop', MOVED, 2)
+  disk.write('/srv/new.orlop-old-1/rows', 'put back by hand')
+  await disk.tend('shop', MOVED, 2)
+  t.strictSame(disk.rows(), { '/srv/new.orlop-old-1': 'put back by hand' })
+})
+
+t.test('a part that vanishes during a swap keeps all services down', async t => {
+  const disk = await home(t)
+  await disk.unpack(SHOP, 1)
+  disk.write('/var/lib/docker/volumes/shop_db/_data.orlop-old-1/rows', 'in the way')
+  await t.rejects(disk.replacement.swap('shop', 1), /has got content/)
+  rmSync(`${disk.root}/var/lib/docker/volumes/shop_db`, { recursive: true })
+  await t.rejects(disk.replacement.swap('shop', 1), /volume shop_db was unpacked, and is missing/)
+  t.equal(await mayStart(disk), false)
+})
+
+t.test(
+  "a transfer clears an earlier one's parts, and labels only the volumes that are the app's",
+  async t => {
+    const disk = await home(t)
+    await disk.unpack(SHOP, 1)
+    const top = { volumes: { own: {}, lent: { name: 'lent', external: true } } }
+    const next = revisionOf({ db: { volumes: [volume('own', '/a'), volume('lent', '/b')] } }, { top })
+    await disk.unpack(next, 3)
+    const made = await disk.replacement.swap('shop', 3)
+    t.strictSame(disk.rows(), { ...both('shop'), 'lent/_data': 'point', 'shop_own/_data': 'point' })
+    t.strictSame((await disk.volumes.inspectVolume('shop_own')).Labels, { 'orlop.app': 'shop' })
+    await disk.data.deleteData('shop', made)
+    t.strictSame(disk.rows(), { 'lent/_data': 'point' })
+  },
+)
+
+t.test('room and disks are asked for only where they are lacking', async t => {
+  const disk = await home(t)
+  const refusals = async (more, generation?) =>
+    (
+      await disk.replacement.refusals(
+        { app: 'shop', data: SHOP.data, disks: {}, bytes: 0, ...more },
+        generation,
+      )
+    ).length
+  t.equal(await refusals({ disks: { '/srv/new': '/' } }), 0)
+  t.equal(await refusals({ disks: { '/srv/new': `${disk.root}/mnt` } }), 1)
+  t.equal(
+    await refusals({ disks: { 'volume shop_db': `${disk.root}/mnt` } }),
+    0,
+    "Docker's folder lies anywhere",
+  )
+  disk.write('/mnt/any', 'file')
+  t.equal(await refusals({ disks: { '/srv/new': `${disk.root}/mnt` } }), 0)
+  await disk.unpack(SHOP, 1)
+  t.strictSame([await refusals({ bytes: 1e18 }, 1), await refusals({ bytes: 1e18 }, 3)], [0, 1])
+  const data = [{ kind: 'volume', name: 'raw', options: { type: 'ext4', device: '/dev/sdb' } }]
+  await t.rejects(refusals({ data }), /a device that only Docker mounts/)
+})
+
+t.test('a home whose move has only begun still gives its data up when that has ended', async t => {
+  const disk = await home(t)
+  await disk.tend('shop', { home: HERE, newHome: THERE, generation: 1, transfer: {} })
+  t.equal(
+    JSON.parse(readFileSync(`${disk.root}/var/lib/apps/.ledgers/shop.json`, 'utf8')).generation,
+    undefined,
+  )
+  await disk.tend('shop', MOVED)
+  t.strictSame(disk.rows(), both('shop', '.orlop-old-1'))
+})
+
+t.test('an archive brings a folder that is only read, also if its disk is gone', async t => {
+  const disk = new Disk(t)
+  const revision = app(reads('/etc/ntfy'))
+  disk.write('/etc/ntfy/rows', 'deny-all')
+  const made = await disk.deploy(revision)
+  const upload = await disk.data.saveUpload(await disk.data.exportData('shop', made))
+  rmSync(`${disk.root}/etc/ntfy`, { recursive: true })
+  const disks = { '/etc/ntfy': `${disk.root}/etc` }
+  disk.write(
+    '/var/lib/apps/.ledgers/shop.json',
+    JSON.stringify({ format: 1, created: [], external: [], disks }),
+  )
+  await disk.data.makeData(revision, [], { machineId: HERE.id, upload, isRestore: true })
+  t.strictSame(disk.rows(), { '/etc/ntfy': 'deny-all' })
+})
+
+t.test(
+  'a new user gets only the empty folders that were made for the app, and that its service writes',
+  async t => {
+    const disk = new Disk(t)
+    mkdirSync(`${disk.root}/srv/found`, { recursive: true })
+    const names = ['empty', 'full', 'found', 'read']
+    const writer = { volumes: names.map(name => bind(`/srv/${name}`, `/${name}`)) }
+    const db = { volumes: [...writer.volumes.slice(0, 3), reads('/srv/read')] }
+    const revision = revisionOf({ db, writer })
+    await disk.data.makeData(revision, [], undefined)
+    disk.write('/srv/full/rows', 'rows')
+    for (const name of names) chmodSync(`${disk.root}/srv/${name}`, 0o555)
+    await disk.data.admit('shop', revision.services[0], { uid: 1000, gid: 1000 })
+    const changed = names.filter(name => (statSync(`${disk.root}/srv/${name}`).mode & 0o777) !== 0o555)
+    for (const name of names) chmodSync(`${disk.root}/srv/${name}`, 0o755)
+    // Only a folder of root's is handed over, and only root can make one.
+    t.strictSame(changed, process.getuid() === 0 ? ['empty'] : [])
+  },
+)
+
+t.test('a volume that only Docker mounts counts as present, and is not exported as empty', async t => {
+  const disk = new Disk(t)
+  const top = { volumes: { db: { driver_opts: { type: 'ext4', device: '/dev/sdb' } } } }
+  const made = await disk.data.makeData(
+    revisionOf({ db: { volumes: [volume('db', '/a')] } }, { top }),
+    [],
+    undefined,
+  )
+  await t.resolves(disk.data.checkData('shop', { home: HERE, made }, made))
+  await t.rejects(disk.data.exportData('shop', made), /a device that only Docker mounts/)
 })
