@@ -41,7 +41,8 @@ async function filled(t) {
   fs.chmodSync(`${db}/tool`, 0o4755)
   fs.utimesSync(`${db}/tool`, 1e9, 1e9)
   fs.linkSync(`${db}/tool`, `${db}/twin`)
-  fs.symlinkSync('/etc/passwd', `${db}/outside`)
+  fs.writeFileSync(`${one.root}/private`, '', { mode: 0o600 })
+  fs.symlinkSync(`${one.root}/private`, `${db}/outside`)
   fs.chmodSync(db, 0o700)
   fs.writeFileSync(`${one.root}${PROJECT}/media/cache/a`, 'a')
   fs.writeFileSync(`${one.root}${PROJECT}/acme.json`, '{}')
@@ -86,6 +87,7 @@ t.test('an export is restored on another machine, under another name', async t =
   t.strictSame(matchArchive(await readManifest(bytesOf(one.archive)), copy), { refusals: [], notes: [] })
   const made = await two.data.makeData(copy, [], seed)
   t.equal(listing(two.volumes.pathOf('copy_db')), listing(one.db))
+  t.equal(fs.statSync(`${one.root}/private`).mode & 0o777, 0o600, 'no link is followed')
   t.equal(listing(`${two.root}/var/lib/apps/copy`), listing(`${one.root}/var/lib/apps/shop`))
   t.strictSame(await two.data.makeData(copy, [], seed), made, 'a new leader may ask again')
   await t.rejects(

@@ -313,7 +313,7 @@ t.test('room and disks are asked for only where they are lacking', async t => {
   t.equal(await refusals({ disks: { '/srv/new': `${disk.root}/mnt` } }), 0)
   await disk.unpack(SHOP, 1)
   t.strictSame([await refusals({ bytes: 1e18 }, 1), await refusals({ bytes: 1e18 }, 3)], [0, 1])
-  const data = [{ kind: 'volume', name: 'raw', options: { type: 'ext4', device: '/dev/sdb' } }]
+  const data = [{ kind: 'volume', name: 'raw', options: { type: 'ext4', device: `${disk.root}/dev/sdb` } }]
   await t.rejects(refusals({ data }), /a device that only Docker mounts/)
 })
 
@@ -366,7 +366,7 @@ t.test(
 
 t.test('a volume that only Docker mounts counts as present, and is not exported as empty', async t => {
   const disk = new Disk(t)
-  const top = { volumes: { db: { driver_opts: { type: 'ext4', device: '/dev/sdb' } } } }
+  const top = { volumes: { db: { driver_opts: { type: 'ext4', device: `${disk.root}/dev/sdb` } } } }
   const made = await disk.data.makeData(
     revisionOf({ db: { volumes: [volume('db', '/a')] } }, { top }),
     [],
@@ -375,3 +375,16 @@ t.test('a volume that only Docker mounts counts as present, and is not exported 
   await t.resolves(disk.data.checkData('shop', { home: HERE, made }, made))
   await t.rejects(disk.data.exportData('shop', made), /a device that only Docker mounts/)
 })
+
+t.test(
+  'a ledger of another shape is not taken for an empty one, and no name leads out of their folder',
+  async t => {
+    const disk = await home(t)
+    for (const lists of [{ created: [] }, { external: [] }]) {
+      disk.write('/var/lib/apps/.ledgers/shop.json', JSON.stringify({ format: 1, ...lists }))
+      await t.rejects(disk.data.deleteData('shop', KEYS), /shop.json is damaged/)
+    }
+    await t.rejects(disk.data.hasData('../shop'), /invalid name/)
+    t.strictSame(disk.rows(), both('shop'))
+  },
+)
