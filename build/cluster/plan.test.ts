@@ -267,3 +267,21 @@ t.test("a server's text stays one line, and a shared host key is replaced", asyn
     [true, true, false],
   )
 })
+
+t.test('of ZFS only the pool of / is erased, and a refusal leaves no server in the plan', async t => {
+  const pool = label => ({ fstype: 'zfs_member', label })
+  const pools = disks(disk('sda', {}, pool('tank')), disk('sdb', {}, pool('rpool')))
+  const { planned } = plan([{ ...pools, mounts: '/ zfs 0:30 rpool/ROOT/debian' }])
+  t.strictSame(
+    planned[0].erased.map(({ name }) => name),
+    ['sdb'],
+  )
+  t.strictSame(plan([disks(disk('sda', { ro: 1 }, {})), {}]), {
+    planned: [],
+    refusals: ['core-01 (root@203.0.113.1): sda is read-only'],
+  })
+  t.match(
+    plan([{}], { known: [{ ...KNOWN, name: 'core-07' }] }).refusals.join(),
+    'run `orlop cluster remove core-07` first',
+  )
+})

@@ -8,6 +8,8 @@ import { dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts
 import { printed } from '../../../test/lib/servers/reports.ts'
 import { erasing, failing, Rig } from '../../../test/lib/servers/rig.ts'
 import { erased, members } from '../../../test/lib/servers/world.ts'
+import { untilOrlop } from './look.ts'
+import { found } from './start.ts'
 
 const fresh = await Rig.open(t, 3)
 const one = fresh.copy()
@@ -240,3 +242,25 @@ t.test(
     t.match((await blank.type(`create ${erasing(1)}`)).error, /core-01 has no machine id/)
   },
 )
+
+t.test('a member whose add was cut off keeps its place in etcd', async t => {
+  const rig = one.copy()
+  await rig.must(`add ${erasing(2, 3)}`)
+  rig.world.at(2).isUnfinished = true
+  rig.world.at(2).files.delete('/var/lib/orlop/cluster/applied.json')
+  t.notMatch((await rig.must(`add ${erasing(2, 3)}`)).steps.join(), 'setting up etcd')
+})
+
+t.test('the boot from before a restart does not count, and an applied folder founds no etcd', async t => {
+  const { world } = one.copy()
+  const session = await world.session()
+  let now = 0
+  t.capture(performance, 'now', () => (now += 60_000))
+  const wanted = { before: world.at(1).look(), isOnDisk: true, limitMs: 0, advice: '' }
+  await t.rejects(untilOrlop(session, session.folder.settings.machines[0], wanted), /has not come up/)
+  world
+    .at(1)
+    .restart('disk', new Map([...world.at(1).files].filter(([path]) => path.endsWith('cluster.json'))))
+  await t.rejects(found(session), /no majority/)
+  t.notOk(world.at(1).files.has('/etc/default/etcd'))
+})

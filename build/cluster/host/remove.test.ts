@@ -174,3 +174,11 @@ t.test('a dead update server does not keep another machine from going', async t 
   await rig.must('remove core-04 --yes')
   t.strictSame([wasReset(rig), rig.world.at(4).files.size, members(rig.world)], [[], 0, ['1', '2', '3']])
 })
+
+t.test('a member is taken out of etcd through one that stays', async t => {
+  const { steps } = await three.copy().must('remove core-01 --yes')
+  t.match(
+    steps.filter(step => step.includes("changing etcd's members")),
+    [/^core-02/, /^core-02/],
+  )
+})
