@@ -66,7 +66,7 @@ t.test('a restore takes data and revision back, and keeps what it replaces', LON
   await site.write(2, 'three rows')
   await writeFile(oddPath(2), 'odd')
   await link(`${site.volume(2)}/rows`, `${site.volume(2)}/twin`)
-  await symlink('/etc/passwd', `${site.volume(2)}/link`)
+  await symlink('/no/such/file', `${site.volume(2)}/link`)
   await site.write(2, '', 'sparse')
   await truncate(`${site.volume(2)}/sparse`, 64 << 20)
   await chmod(site.volume(2), 0o750)
