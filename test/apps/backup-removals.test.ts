@@ -141,7 +141,7 @@ t.test('the user deletes damaged copies, and no others', async t => {
   await checkNow(story)
   story.world.isJudging = false
   t.strictSame(await story.cluster.ask('/delete-damaged', { app: 'shop' }), ['shop: core-02: 1 deleted'])
-  t.strictSame(namesIn(own(story)), ['1g0', '3g0'])
+  t.strictSame([namesIn(own(story)), await story.cluster.troubles()], [['1g0', '3g0'], {}])
 })
 
 t.test('pruning waits for whatever may make it wrong', async t => {

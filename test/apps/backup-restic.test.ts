@@ -176,6 +176,17 @@ t.test('status 0 is no proof', SLOW, async t => {
   t.strictSame(await listOf(own), ['2g0'])
 })
 
+t.test("a stranger's lock holds a copy up for a short time, and is named", SLOW, async t => {
+  const { root, own } = await machine(t)
+  const script = `echo "$*" >> '${root}/calls'; [ "$3" = unlock ] && exit 0; echo 'Fatal: locked exclusively by PID 7' >&2; exit 11`
+  const locked = open('off-site', own.path, ['sh', '-c', script, 'restic'])
+  t.match(
+    (await locked.copyEach(own, await own.points())).message,
+    /^off-site is locked: locked exclusively by PID 7/,
+  )
+  t.match(await readFile(`${root}/calls`, 'utf8'), /^.* copy .*\n.* unlock\n.* copy .* --retry-lock 30s\n$/)
+})
+
 t.test('unpacking takes no other failure for damage, and leaves no stale or damaged file', SLOW, async t => {
   const { root, own, restore } = await machine(t)
   const [newer, older] = await own.points()

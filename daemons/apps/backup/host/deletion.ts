@@ -71,6 +71,9 @@ export function deleteDamagedHere(
       if ((await repository.wholePoints()) !== undefined)
         counts.push([OFFSITE, await remover.forget(name, repository, 'damaged')])
     }
+    // The check that follows reports what is left.
+    if (keeper.apps().includes(name) && counts.some(([, count]) => count > 0))
+      await keeper.note(name, { damage: undefined })
     tester.suspect(name)
     const subject = name === CLUSTER ? "the cluster's keys" : name
     return counts.flatMap(([place, count]) => (count > 0 ? `${subject}: ${place}: ${count} deleted` : []))

@@ -89,6 +89,10 @@ export class Complaints {
     const why = printable(plain.replace(/^Fatal: /, '')).slice(0, REASON_LENGTH_MAX)
     const messages: Record<number, [string, string?]> = {
       [STATUS.absent]: [`${place} has no repository`],
+      [STATUS.locked]: [
+        `${place} is locked: ${why}`,
+        'the lock of a restic that has died ends after 30 minutes',
+      ],
       [STATUS.password]: [`the password does not open the repository at ${place}`],
       [STATUS.silent]: NETWORK.test(why)
         ? [`${place} does not answer: ${why}`]

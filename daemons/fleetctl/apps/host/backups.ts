@@ -154,7 +154,8 @@ async function deleteDamaged(name: string | undefined, context: Context, appd: A
   for (const row of rows) plan.push(...damagePlan(row.name, (await pointsOf(row.name, appd)).points))
   plan.push(
     ...(name === undefined ? ["The damaged points of the cluster's keys will be deleted."] : []),
-    'On the machines, points that are too damaged to be listed will be deleted.',
+    'Files of snapshots that cannot be read will be deleted on the machines.',
+    ...rows.flatMap(({ problems }) => (problems.damage ? `note: ${problems.damage.why}` : [])),
   )
   if (!(await mayProceed(context, plan))) return 0
   await confirm(context, 'DELETE the damaged points?')

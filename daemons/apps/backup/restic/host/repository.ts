@@ -19,6 +19,8 @@ import { STALL_MS_MAX, watchWork } from './stall.ts'
 const ENDING_MS_MAX = 10_000
 /** The daily pruning locks a repository. */
 const LOCK_WAIT = '10m'
+/** Copies and pruning are tried again later. Meanwhile they hold up those of the machine's other apps. */
+const UPKEEP = { lockWait: '30s' }
 const IDS_PER_RUN = 500
 /** More threads cost memory, which the apps need. */
 const ENVIRONMENT = { GOMAXPROCS: '2', RESTIC_PROGRESS_FPS: '0.2', TZ: 'UTC' }
@@ -38,6 +40,8 @@ export interface RunOptions {
   signal?: AbortSignal | undefined
   /** Statuses besides 0 that are not failures. */
   accepted?: readonly number[]
+  /** How long `locking` waits, as restic writes it. */
+  lockWait?: string
   /** Gets a number from 0 to 1. */
   progress?: ((done: number) => void) | undefined
   /** Gets each line of errors that is JSON. */
@@ -126,7 +130,7 @@ export class Repository {
   async copyFrom(from: Repository, points: readonly Stored[]): Promise<void> {
     if (points.length === 0) return
     // For `copy` this flag concerns the source only.
-    for (const ids of batches(points)) await this.locking(['copy', '--no-lock', ...ids], { from })
+    for (const ids of batches(points)) await this.locking(['copy', '--no-lock', ...ids], { from, ...UPKEEP })
     const arrived = new Set((await this.wholePoints())?.map(nameOf))
     const lost = points.find(point => point.isWhole && !arrived.has(nameOf(point)))
     if (lost !== undefined)
@@ -154,10 +158,10 @@ export class Repository {
 
   /** Forgets points, and frees the room that no other uses. Only `Remover` calls it. @throws UserError */
   async forget(points: readonly Pick<Stored, 'id'>[]): Promise<void> {
-    for (const ids of batches(points)) await this.locking(['forget', ...ids])
+    for (const ids of batches(points)) await this.locking(['forget', ...ids], UPKEEP)
     const left = new Set(points.length > 0 ? await this.snapshotIds() : [])
     if (points.some(({ id }) => left.has(id))) throw new UserError(`${this.access.place} refuses to delete`)
-    await this.locking(['prune'])
+    await this.locking(['prune'], UPKEEP)
   }
 
   /** Adds tags, and returns the snapshot's new ID. @throws UserError */
@@ -197,7 +201,7 @@ export class Repository {
     } catch (error) {
       if (!hasStatus(error, STATUS.locked)) throw error
       await this.run(['unlock'], { signal: options.signal })
-      return await this.run([...args, '--retry-lock', LOCK_WAIT], options)
+      return await this.run([...args, '--retry-lock', options.lockWait ?? LOCK_WAIT], options)
     }
   }
 
