@@ -131,6 +131,14 @@ t.test('recover passes over damaged keys, and offers the older point of an app',
   )
 })
 
+t.test('recover says that a newer point may be unreadable', async t => {
+  const { world, cluster } = await begin(t)
+  cluster.saveKeys()
+  world.offsite.listed().at(-1).isUnreadable = true
+  const { lines, notes } = await world.addCluster(1).ask('/recover', { ...request, isPlan: true })
+  t.match([lines[1], notes[0]], [/point 2/, /^shop: a point at off-site is too damaged to be listed/])
+})
+
 t.test('a login that expires is refused', async t => {
   const { cluster } = await begin(t, { days: 0 })
   const variables = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' }

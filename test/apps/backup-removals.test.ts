@@ -422,7 +422,7 @@ t.test("the cluster's keys are checked and pruned by the same rules, and yield t
   const fleet = createServer((_, response) => response.end('{}')).listen(`${holder.root}/run/fleet.sock`)
   t.teardown(() => fleet.close())
   await once(fleet, 'listening')
-  await cluster.ask('/policy', { every: '', keep: '1d' })
+  await cluster.ask('/policy', { every: 'off', keep: '1d' })
   const stores = () =>
     [holder.stores, second.stores, world.offsiteAt(KIT.offsite.url)].map(one => one.get('_cluster'))
   const look = (ms: number) => pass(ms).then(() => holder.look('cluster'))

@@ -142,6 +142,9 @@ t.test(
       kind: 'damaged',
       why: /snapshots\/\w+ cannot be read; fleetctl backups shop --delete-damaged/,
     })
+    let ignored = 0
+    await own.points(() => ignored++)
+    t.ok(ignored > 0, 'a listing hears of it')
     await remover.dropUnreadable('shop', own)
     t.strictSame([await check(offsite), await listOf(own)], [{ kind: 'sound' }, ['2g0', '1g0']])
   },
@@ -191,15 +194,18 @@ t.test('unpacking takes no other failure for damage, and leaves no stale or dama
   const { root, own, restore } = await machine(t)
   const [newer, older] = await own.points()
   const parts = [{ place: 'volumes/db', into: `${root}/new` }]
-  await unpack({ id: older.id, parts }, () => {}, own)
   const rows = `${root}/new/db/rows`
-  await runTool('touch', ['--reference', `${root}/data/volumes/db/rows`, rows])
-  await writeFile(`${root}/new/db/stale`, '')
-  await unpack({ id: newer.id, parts, over: older.id }, () => {}, own)
-  t.strictSame(
-    [await readFile(rows, 'utf8'), await readdir(`${root}/new/db`)],
-    ['2 rows', ['my [picture]', 'rows']],
-  )
+  // The second is a point that another place had, so that the two cannot be compared.
+  for (const over of [older.id, 'a'.repeat(64)]) {
+    await unpack({ id: older.id, parts }, () => {}, own)
+    await runTool('touch', ['--reference', `${root}/data/volumes/db/rows`, rows])
+    await writeFile(`${root}/new/db/stale`, '')
+    await unpack({ id: newer.id, parts, over }, () => {}, own)
+    t.strictSame(
+      [await readFile(rows, 'utf8'), await readdir(`${root}/new/db`)],
+      ['2 rows', ['my [picture]', 'rows']],
+    )
+  }
   await rm(`${root}/new`, { recursive: true })
   const limited = open('core-02', own.path, [
     'sh',

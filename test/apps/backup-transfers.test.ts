@@ -168,7 +168,7 @@ t.test('a point that is damaged everywhere names its files, and is restored only
   damagePicture(story, own(story))
   t.match(
     await cluster.transfer('restore'),
-    /^point 3 cannot be restored from any place \(core-02: \/volumes\/shop_db\/picture is damaged\); fleetctl restore shop 3 --allow-damaged restores the other files, and fleetctl restore shop 2 restores the point of /,
+    /^point 3 cannot be restored from any place \(core-02: \/volumes\/shop_db\/picture is damaged\); a check begins .*; fleetctl restore shop 3 --allow-damaged restores the other files; fleetctl restore shop 2 restores the point of /,
   )
   t.strictSame(cluster.home.data, data)
   t.match(await reasonOf(() => cluster.ask('/apps/shop/unpack', {})), 'picture is damaged', 'an export too')
@@ -190,6 +190,12 @@ t.test('a point that is damaged everywhere names its files, and is restored only
   t.equal((await cluster.ask('/machines', {}))[0].old[0].isHeld, false)
 })
 
+t.test('the plan says that a newer point may be unreadable', async t => {
+  const story = await begin(t, { hasOffsite: false })
+  own(story).listed().at(-1).isUnreadable = true
+  t.match((await story.cluster.ask('/apps/shop/restore', {})).notes[0], 'too damaged to be listed')
+})
+
 t.test('the plan says what is known to be damaged', async t => {
   const story = await begin(t, { hasOffsite: false })
   own(story).damage(story.world.made[2].files[ROWS])
@@ -198,6 +204,18 @@ t.test('the plan says what is known to be damaged', async t => {
     (await story.cluster.ask('/apps/shop/restore', {})).notes[0],
     /^point 3 is damaged at core-02, .* fleetctl restore shop 2 restores/,
   )
+})
+
+t.test('the point of a later restore does not vouch for the old data of an earlier one', async t => {
+  const story = await begin(t, { hasOffsite: false })
+  const { world, cluster } = story
+  cluster.write(ROWS)
+  const { data } = cluster.home
+  for (const point of ['1', '2']) await cluster.transfer('restore', { point })
+  own(story).damage(data[ROWS])
+  await cluster.ask('/policy', { every: '' })
+  await live(cluster, MINUTE, 'maker', 'verify', 'tend')
+  t.strictSame([cluster.home.old.map(({ files }) => files), world.violations], [[data], []])
 })
 
 t.test('old data stays if its point lacks what is skipped', async t => {

@@ -110,7 +110,8 @@ const CHANGES: Record<string, Record<string, RegExp | null>> = {
     shop: /^shop, from revision 2 back to 1, deployed .*\n {2}~ web +image: web:1; environment: A\n$/,
   },
   undeploy: {
-    '--delete-data shop': /- db +db:1\n.*- its data +is DELETED on core-01, with the copies .*\n$/s,
+    '--delete-data shop':
+      /- db +db:1\n.*- its data +is DELETED on core-01, with the copies .*\nnote: its data is volume shop_db\./s,
   },
   drain: { 'core-01': /stays +up.service/ },
   undrain: { 'core-01': /^core-01 is not drained\n$/ },

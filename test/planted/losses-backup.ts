@@ -58,6 +58,20 @@ export const BACKUP_LOSSES: readonly Mistake[] = [
     '    await this.#untilEnded(name)\n',
     '',
   ),
+  mistake(
+    "a later restore's point vouches for old data",
+    `${HOST}/old-data`,
+    'test/apps/backup-transfers',
+    'one.generation === generation',
+    'one.generation >= generation',
+  ),
+  mistake(
+    'two points that cannot be compared count as equal',
+    'daemons/apps/backup/worker/host/unpack',
+    'test/apps/backup-restic',
+    'id]).catch(() => undefined)',
+    'id]).catch(() => [])',
+  ),
   mistake('the newest points can be forgotten', RETENTION, RETENTION, 'NEWEST_KEPT = 2', 'NEWEST_KEPT = 0'),
   mistake(
     'points are ordered by the clock',

@@ -99,7 +99,10 @@ export function pointsLines(
 /** `madeLines` tells of a point that the user has asked for. */
 export function madeLines(row: BackupRow, isTested: boolean): string[] {
   const { name, last, on, offsite, problems, test } = row
-  const places = [...(on ? [`on ${on.name}`] : []), ...(offsite?.number === last?.number ? ['off-site'] : [])]
+  const places = [
+    ...(on ? [`on ${on.name}`] : []),
+    ...(offsite && last && offsite.number >= last.number ? ['off-site'] : []),
+  ]
   return [
     `${name}: point ${last?.number} is ${places.join(' and ')}`,
     ...row.notes.map(note => `note: ${note}`),

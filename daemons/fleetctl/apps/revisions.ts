@@ -67,7 +67,7 @@ export function outlineOfRollback(app: AppBody, asked: number | undefined): Roll
 
 /** `undeployLines` is the plan of a removal. */
 export function undeployLines(app: AppBody, deletesData: boolean): string[] {
-  const { name, target, services, ports, routes, home } = app
+  const { name, target, services, ports, routes, home, data = [] } = app
   const gone = (name: string, detail: string): Change => ({ sign: '-', name, detail })
   return [
     `${name}${target === 0 ? '' : `, revision ${target},`} is to be removed`,
@@ -86,6 +86,12 @@ export function undeployLines(app: AppBody, deletesData: boolean): string[] {
           ]
         : []),
     ]),
+    ...(home && deletesData && data.length > 0
+      ? [
+          `note: its data is ${data.join(', ')}. Data stays if another app uses it, or it was not made for this one`,
+          'note: data that backups skip cannot be restored',
+        ]
+      : []),
     ...(home && !deletesData ? [`note: its data stays on ${home.name}`] : []),
   ]
 }

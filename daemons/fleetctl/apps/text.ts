@@ -48,6 +48,7 @@ export function failureLines({
   lines,
   mayHaveChangedData,
   undo,
+  undoEarlier,
 }: RolloutFailure): string[] {
   const head = `${service === '' ? '' : `${service}: `}failed${machine === '' ? '' : ` on ${machine}`}: ${reason}`
   return [
@@ -56,6 +57,11 @@ export function failureLines({
     ...(mayHaveChangedData
       ? [
           `note: a job or a service with data had started, and data is not rolled back${undo ? ` unless you run: ${undo}` : ''}`,
+        ]
+      : []),
+    ...(undoEarlier
+      ? [
+          `note: an earlier failed deploy may have changed the data too. To go back to before that: ${undoEarlier}`,
         ]
       : []),
   ]

@@ -50,6 +50,8 @@ export interface Head {
   needsPoint?: boolean
   /** The name of that point, until the next roll-out begins. */
   point?: string
+  /** That before the first of the failed roll-outs that came just before this one. Later points have their changes. */
+  earlierPoint?: string
   /** The leader's notes on slow work. They hold only while `during` is the `Timers.keyOf` of this head. */
   work?: { during: string; notes: WorkNote[] }
 }
@@ -117,4 +119,6 @@ export interface RolloutFailure {
   mayHaveChangedData: boolean
   /** With that: the command that takes the data back to the point before the roll-out. */
   undo?: string
+  /** The same for `earlierPoint`. */
+  undoEarlier?: string
 }

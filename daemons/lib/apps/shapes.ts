@@ -218,6 +218,8 @@ export interface AppBody {
   /** The work of the present phase that has run for a minute or more. */
   work?: WorkBody[]
   home?: Home & { isUp: boolean }
+  /** The volumes and paths of its data on the home. An older appd leaves it out. */
+  data?: string[]
   failure?: RolloutFailure
   services: ServiceBody[]
   ports: Port[]

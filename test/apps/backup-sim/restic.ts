@@ -22,6 +22,12 @@ export interface Snapshot {
 export type Fault = 'down' | 'garbage' | 'append-only' | 'mute'
 
 let serial = 0
+
+/** `resetIds` lets a seed repeat a run: the IDs of packs decide on which day they are checked. */
+export function resetIds(): void {
+  serial = 0
+}
+
 const sha = (text: string): string => hash('sha256', text)
 
 /** `Store` holds the files of one repository. */
@@ -133,6 +139,7 @@ export class FakeRepository extends Repository {
     const deletes = store.fault !== 'append-only' && store.fault !== 'mute'
     switch (verb) {
       case 'snapshots':
+        if (store.listed().length < store.snapshots.size) options.complained?.({ line: 'Ignoring "id"' })
         return JSON.stringify(
           store
             .listed()

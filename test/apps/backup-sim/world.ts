@@ -7,7 +7,7 @@ import { POINT_FILE } from '#lib/apps/backup/manifest.ts'
 import { Cluster } from './cluster.ts'
 import type { Machine } from './machine.ts'
 import { type Made, promised } from './promise.ts'
-import type { Files, Snapshot, Store } from './restic.ts'
+import { type Files, resetIds, type Snapshot, type Store } from './restic.ts'
 import { resetTime, trueNow } from './time.ts'
 
 const LINES_KEPT = 60
@@ -33,6 +33,7 @@ export class World {
 
   constructor() {
     resetTime()
+    resetIds()
   }
 
   [Symbol.dispose](): void {

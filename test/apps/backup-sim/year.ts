@@ -195,7 +195,11 @@ class Year {
     const readable = this.#readable()
     const points = world.made.filter(({ key }) => readable.has(key))
     if (points.length === 0 || !cluster.hasQuorum) return
-    const { key, files } = this.#random.pick(points)
+    const hourOf = ({ at }) => Math.floor(at / HOUR)
+    const due = points.filter(
+      (one, at) => one.cause === 'timer' && points[at + 1] && hourOf(one) === hourOf(points[at + 1]),
+    )
+    const { key, files } = this.#random.pick(due.length > 0 ? due : points)
     this.#count('restores')
     world.beforeStep = async step => {
       if (!step.startsWith('restore at')) return

@@ -59,7 +59,10 @@ export async function catalogueOf(
   const isDrilled = hasDrilled(records.get('settings'), app)
   for (const { name, repository } of await sourcesOf(context, places, app, sites)) {
     if (wanted !== undefined && found.has(wanted) && !found.get(wanted)!.isDamaged && !isDrilled) break
-    const points = await repository.wholePoints().catch(error => void notes.push(reasonOf(error, context)))
+    const onIgnored = (): void => void (notes.includes(unreadableAt(name)) || notes.push(unreadableAt(name)))
+    const points = await repository
+      .wholePoints(onIgnored)
+      .catch(error => void notes.push(reasonOf(error, context)))
     for (const point of distinct(points ?? [])) {
       const known = found.get(nameOf(point))
       // The real cluster may have given its point the name of one of a drill. Then the real one is meant.
@@ -93,6 +96,11 @@ export async function sourcesOf(
     ),
     ...(offsite ? [{ name: OFFSITE, repository: await places.offsite(offsite, app) }] : []),
   ]
+}
+
+/** `unreadableAt` is the note about a place with a snapshot that cannot be listed. */
+export function unreadableAt(place: string): string {
+  return `a point at ${place} is too damaged to be listed, and may be newer than those that are`
 }
 
 /** `olderThan` offers the next older point that is not known to be damaged, if there is one. */

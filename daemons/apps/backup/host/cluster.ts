@@ -68,7 +68,8 @@ export class ClusterPoints {
       store.apps() !== undefined &&
       records.isFresh &&
       hasWork &&
-      all?.everyMs !== 0 &&
+      // `recover` needs these points, also if those of the apps are made by hand.
+      (all?.everyMs !== 0 || offsite !== undefined) &&
       recovery?.hasKeys !== false
     )
   }

@@ -79,6 +79,7 @@ export class PointReader {
     { signal, settle }: { signal?: AbortSignal; settle?: ((copy: Copy) => Promise<T>) | undefined } = {},
   ): Promise<T> {
     const failures: { copy: Copy; error: UserError }[] = []
+    let isChecked = false
     for await (const copy of this.#copies())
       try {
         return await work(copy)
@@ -87,7 +88,7 @@ export class PointReader {
         if (!(error instanceof UserError) || this.#context.signal.aborted) throw error
         this.#context.log(`${this.#app}: point ${copy.number} at ${copy.place}: ${error.message}`)
         failures.push({ copy, error })
-        await this.#askForCheck(copy)
+        isChecked = (await this.#askForCheck(copy)) || isChecked
       }
     const [best] = failures
       .flatMap(({ copy, error }) =>
@@ -99,6 +100,9 @@ export class PointReader {
     const point = pointIn(catalogue, this.#app, this.#name)
     const reasons = failures.map(({ copy, error }) => `${copy.place}: ${reasonOf(error, this.#context)}`)
     const ways = [
+      ...(isChecked
+        ? [`a check begins and may heal it, so see fleetctl backups ${this.#app} in a few minutes`]
+        : []),
       ...(best
         ? [
             `fleetctl restore ${this.#app} ${shortName(point, catalogue.points)} --allow-damaged restores the other files`,
@@ -108,7 +112,7 @@ export class PointReader {
     ]
     throw new UserError(
       `point ${point.number} cannot be restored from any place (${[...reasons, ...catalogue.notes].join('; ')})`,
-      ways.join(', and ') || 'it is the oldest point. Run the command again if the fault was a passing one',
+      ways.join('; ') || 'it is the oldest point. Run the command again if the fault was a passing one',
     )
   }
 
@@ -133,11 +137,14 @@ export class PointReader {
   }
 
   /** The daily check may need four weeks to come upon the damage. */
-  async #askForCheck({ isDamaged }: Copy): Promise<void> {
+  async #askForCheck({ isDamaged }: Copy): Promise<boolean> {
     const { on } = this.#context.records.get(`home.${this.#app}`) ?? {}
     const keeper = this.#sites.find(({ id, state }) => id === on?.id && state === 'ready')
     // The restore goes on whatever the answer, and the daily check remains.
-    if (keeper !== undefined && !isDamaged)
-      await this.#places.ask(keeper, this.#app, 'suspect').catch(() => {})
+    if (keeper === undefined || isDamaged) return false
+    return await this.#places.ask(keeper, this.#app, 'suspect').then(
+      () => true,
+      () => false,
+    )
   }
 }

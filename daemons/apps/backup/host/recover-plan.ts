@@ -12,7 +12,7 @@ import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { dataOf } from '../../data/host/replace.ts'
-import { olderThan } from './catalogue.ts'
+import { OFFSITE, olderThan, unreadableAt } from './catalogue.ts'
 import type { Site } from './places.ts'
 import { machineNamed, roomiest, targetRefusals } from './planner.ts'
 import type { Call, Source } from './recover-source.ts'
@@ -87,7 +87,16 @@ async function planData(
     await context.fleet.look(),
     await places.offsite(kit.offsite, name, kit.password),
   ]
-  const points = (await repository.wholePoints()) ?? []
+  let isIncomplete = false
+  const points = await repository.wholePoints(() => {
+    isIncomplete = true
+  })
+  if (points === undefined)
+    throw new UserError(
+      'its repository is not off-site, or has lost its file config',
+      'bring that back if there was one, or else deploy its Compose file',
+    )
+  if (isIncomplete) body.notes.push(`${name}: ${unreadableAt(OFFSITE)}`)
   const [point] = points
   if (point === undefined) throw new UserError('it has no point off-site', 'deploy its Compose file')
   const manifest = await repository.manifest<AppManifest>(point.id).catch(error => {

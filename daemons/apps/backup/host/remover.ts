@@ -21,9 +21,13 @@ const JUMP_MS_MAX = 3_600_000
 const JUMP_WAIT_MINUTES = 24 * 60
 
 /** `retentionOf` returns what decides which points of an app, or of the cluster's keys, are kept. */
-export function retentionOf({ records }: Context, name: string): Retention {
+export function retentionOf({ records, store }: Context, name: string): Retention {
   const { keep } = policyOf(records.get('settings'), name === CLUSTER ? '' : name)
-  return { keep, now: Date.now(), pinned: records.get(`home.${name}`)?.shrunk?.point }
+  return {
+    keep,
+    now: Date.now(),
+    pinned: [records.get(`home.${name}`)?.shrunk?.point, store.apps()?.get(name)?.head.earlierPoint],
+  }
 }
 
 /** `Remover` asks `judge` before each removal, and acts in the same turn, so that no reader comes in between. */

@@ -142,3 +142,10 @@ t.test(
     )
   },
 )
+
+t.test('a point that a message names stays', async t => {
+  t.strictSame(
+    numbers(surplusOf(daily(6), { keep: { ...WEEK, days: 1 }, pinned: ['1', '3g0', undefined] })),
+    [2, 4],
+  )
+})

@@ -24,8 +24,8 @@ export interface Retention {
   keep: Keep
   /** By the clock of the machine that forgets. The default is the time of the newest point. */
   now?: number | undefined
-  /** The name of a point that stays in any case: the last one before its data shrank. */
-  pinned?: string | undefined
+  /** The names or numbers of points that stay in any case, because a message tells the user to restore them. */
+  pinned?: readonly (string | undefined)[]
   recentMs?: number
 }
 
@@ -36,11 +36,12 @@ export function surplus<T extends Stored>(points: readonly T[], keep: Keep, rece
 
 /** `surplusOf` is `surplus` with all that a backup machine knows. */
 export function surplusOf<T extends Stored>(points: readonly T[], retention: Retention): T[] {
-  const { pinned, recentMs = RECENT_MS } = retention
+  const { pinned = [], recentMs = RECENT_MS } = retention
   const whole = distinct(points.filter(({ isWhole }) => isWhole).sort(newestFirst))
   // A damaged point stays as long as a sound one would, and takes the place of none.
   const sound = whole.filter(({ isDamaged }) => !isDamaged)
-  const kept = new Set([pinned, ...[...keptOf(whole, retention), ...keptOf(sound, retention)].map(nameOf)])
+  const named = whole.filter(point => pinned.includes(nameOf(point)) || pinned.includes(`${point.number}`))
+  const kept = new Set([...named, ...keptOf(whole, retention), ...keptOf(sound, retention)].map(nameOf))
   const [newest, latestAt] = [whole[0], Math.max(...points.map(({ at }) => at))]
   // An unfinished point that is newer than all whole ones may be tagged in a moment.
   const isUnderWay = (point: T): boolean =>

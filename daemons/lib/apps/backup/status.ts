@@ -94,7 +94,7 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
 
 function clusterRow(settings: Settings, hasApps: boolean, scene: Scene): BackupRow {
   const record = scene.records.get('cluster')
-  const isOn = settings.all.everyMs !== 0 && (hasApps || settings.offsite !== undefined)
+  const isOn = settings.offsite !== undefined || (hasApps && settings.all.everyMs !== 0)
   const everyMs = isOn ? CLUSTER_MINUTES * scene.minuteMs : 0
   const offsite = placed(record?.offsite, settings)
   return defined({

@@ -65,7 +65,8 @@ export function headForDeploy(
 ): Head {
   const reason = busyReason(app)
   if (reason !== undefined) throw new UserError(reason)
-  const { failure: _, point: _point, ...head } = settled(app?.head ?? NO_HEAD)
+  const { failure, point, earlierPoint: earliest, ...head } = settled(app?.head ?? NO_HEAD)
+  const earlierPoint = failure && (earliest ?? (failure.mayHaveChangedData ? point : undefined))
   const isSent = (path: string): boolean =>
     revision.services.some(({ files }) => files?.some(({ source }) => source === path))
   return {
@@ -76,6 +77,7 @@ export function headForDeploy(
     last: Math.max(head.last, revision.number),
     touched: touchedBy(app, revision, view),
     jobsDone: [],
+    ...(earlierPoint && { earlierPoint }),
     ...(home !== undefined && (home.id !== head.home?.id || seed?.isRestore) && { newHome: home }),
     ...(seed !== undefined && { seed }),
   }

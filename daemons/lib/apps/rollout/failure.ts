@@ -122,6 +122,8 @@ export function failing(
     lines: [],
     mayHaveChangedData,
     ...(mayHaveChangedData && head.point && { undo: `fleetctl restore ${app.name} ${head.point}` }),
+    ...(head.earlierPoint &&
+      head.transfer === undefined && { undoEarlier: `fleetctl restore ${app.name} ${head.earlierPoint}` }),
   }
   const blame = unit === undefined || machineId === undefined ? {} : { blamed: { unit, machineId } }
   // The first failure explains why the app tried to go back.

@@ -40,7 +40,7 @@ export function statusOf(
   proxies?: IngressView,
 ): AppBody {
   const ingress = proxies && ingressOf(app, view, proxies)
-  const { phase, target, good, before, touched, generation, home, failure } = app.head
+  const { phase, target, good, before, touched, generation, home, failure, made } = app.head
   const revision = app.revisions.get(target)
   const units = unitsByService(view, app.name)
   const work = workOf(app, view)
@@ -57,6 +57,7 @@ export function statusOf(
     ...(history.length > 0 && { history }),
     touched,
     ...(generation !== undefined && { generation }),
+    ...(made.length > 0 && { data: made }),
     waiting: withWork(waitingFor(app, view), work),
     ...(work.length > 0 && { work }),
     ...(home && { home: { ...home, isUp: view.machines.has(home.id) } }),

@@ -44,7 +44,7 @@ export interface RunOptions {
   lockWait?: string
   /** Gets a number from 0 to 1. */
   progress?: ((done: number) => void) | undefined
-  /** Gets each line of errors that is JSON. */
+  /** Gets each line of errors: its JSON, or else `{ line }`. */
   complained?(message: Message): void
   /** Takes the output, in place of the messages that `run` returns. */
   read?(output: Readable): Promise<void>
@@ -74,14 +74,19 @@ export class Repository {
     this.#words = words
   }
 
-  /** Returns all points, newest first. */
-  async points(): Promise<Stored[]> {
-    return parsePoints(await this.text(['snapshots', '--no-lock']))
+  /**
+   * Returns all points, newest first.
+   *
+   * @param onIgnored is called for each snapshot that cannot be read, which restic passes over with status 0
+   */
+  async points(onIgnored?: () => void): Promise<Stored[]> {
+    const complained = ({ line }: Message): void => void (`${line}`.startsWith('Ignoring ') && onIgnored?.())
+    return parsePoints(await this.text(['snapshots', '--no-lock'], { complained }))
   }
 
   /** Returns the whole points, or undefined if there is no repository. */
-  async wholePoints(): Promise<Stored[] | undefined> {
-    const points = await this.points().catch(error =>
+  async wholePoints(onIgnored?: () => void): Promise<Stored[] | undefined> {
+    const points = await this.points(onIgnored).catch(error =>
       hasStatus(error, STATUS.absent) ? undefined : Promise.reject(error),
     )
     return points?.filter(({ isWhole }) => isWhole)
@@ -231,7 +236,7 @@ export class Repository {
     const [complaints, messages] = [new Complaints(), [] as Message[]]
     createInterface({ input: child.stderr }).on('line', line => {
       complaints.hear(line)
-      complained?.(jsonOf(line) ?? {})
+      complained?.(jsonOf(line) ?? { line })
       if (complaints.isHopeless && !child.killed) end()
     })
     const hear = (line: string): void => {
@@ -264,9 +269,9 @@ export class Repository {
   }
 
   /** Returns what a command prints. */
-  async text(args: readonly string[]): Promise<string> {
+  async text(args: readonly string[], options: RunOptions = {}): Promise<string> {
     const output: string[] = []
-    await this.run(args, { read: async stream => void output.push(await text(stream)) })
+    await this.run(args, { ...options, read: async stream => void output.push(await text(stream)) })
     return output.join('')
   }
 
