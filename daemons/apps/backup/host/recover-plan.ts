@@ -46,7 +46,8 @@ export async function planApps(
   for (const { name, home, revision, isUndeployed } of wanted) {
     const app = apps.find(one => one.name === name)
     try {
-      if (isUndeployed) body.notes.push(`${name} was undeployed; fleetctl restore ${name} brings it back`)
+      if (isUndeployed)
+        body.notes.push(`${name} was undeployed. If it has points, fleetctl restore ${name} brings it back`)
       else if (revision === undefined)
         entries.push(await planData(call, source, name, home, { app, apps, sites }, body))
       else {

@@ -91,7 +91,7 @@ export class Complaints {
       [STATUS.absent]: [`${place} has no repository`],
       [STATUS.locked]: [
         `${place} is locked: ${why}`,
-        'the lock of a restic that has died ends after 30 minutes',
+        'if that restic has died, wait 30 minutes or run restic unlock --remove-all',
       ],
       [STATUS.password]: [`the password does not open the repository at ${place}`],
       [STATUS.silent]: NETWORK.test(why)
