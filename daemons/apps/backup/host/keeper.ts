@@ -207,7 +207,7 @@ export class Keeper {
     if (points === undefined && this.recordOf(app).offsite?.place === offsite.since)
       throw new UserError(
         `the repository of ${app}, or its file config, is gone from ${repository.access.place}`,
-        'bring it back, or start anew in another folder with fleetctl backups --to',
+        'bring it back, or start a new one in another folder with fleetctl backups --to',
       )
     if (points === undefined) await this.#inits.take(() => this.#init(app, repository, like))
     return { repository, points: points ?? [] }

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { AppManifest, ClusterManifest } from '#lib/apps/backup/manifest.ts'
 import { type Planned, planRestore, renumbered } from '#lib/apps/backup/plan.ts'
-import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
+import { nameOf, roomFor, type Stored } from '#lib/apps/backup/points.ts'
 import type { RecoveryBody } from '#lib/apps/backup/shapes.ts'
 import { neededPaths } from '#lib/apps/mounted.ts'
 import type { Revision } from '#lib/apps/revision.ts'
@@ -12,6 +12,7 @@ import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { dataOf } from '../../data/host/replace.ts'
+import type { Repository } from '../restic/host/repository.ts'
 import { OFFSITE, olderThan, unreadableAt } from './catalogue.ts'
 import type { Site } from './places.ts'
 import { machineNamed, roomiest, targetRefusals } from './planner.ts'
@@ -88,32 +89,7 @@ async function planData(
     await context.fleet.look(),
     await places.offsite(kit.offsite, name, kit.password),
   ]
-  let isIncomplete = false
-  const points = await repository.wholePoints(() => {
-    isIncomplete = true
-  })
-  if (points === undefined)
-    throw new UserError(
-      'its repository is not off-site, or has lost its file config',
-      'bring that back if there was one, or else deploy its Compose file',
-    )
-  if (isIncomplete) body.notes.push(`${name}: ${unreadableAt(OFFSITE)}`)
-  const [point] = points
-  if (point === undefined) throw new UserError('it has no point off-site', 'deploy its Compose file')
-  const manifest = await repository.manifest<AppManifest>(point.id).catch(error => {
-    const [older] = olderThan({ points }, name, point)
-    throw new UserError(
-      `its point ${point.number} cannot be read: ${reasonOf(error, context)}`,
-      older && `afterwards, ${older}`,
-    )
-  })
-  if (point.isDamaged)
-    body.notes.push(
-      [
-        `${name}: point ${point.number} is damaged, so it may fail`,
-        ...olderThan({ points }, name, point),
-      ].join('; '),
-    )
+  const { point, manifest } = await newestOf(repository, name, body.notes)
   const { revision } = manifest
   const namesake = sites.filter(
     site => site.name === (app?.head.home?.name ?? former ?? manifest.head.home?.name),
@@ -151,6 +127,41 @@ async function planData(
     point: nameOf(point),
     index: app?.index,
   }
+}
+
+/** `newestOf` reads an app's newest point, and adds a note for each doubt about it. @throws UserError */
+async function newestOf(
+  repository: Repository,
+  name: string,
+  notes: string[],
+): Promise<{ point: Stored; manifest: AppManifest }> {
+  let isIncomplete = false
+  const points = await repository.wholePoints(() => {
+    isIncomplete = true
+  })
+  if (points === undefined)
+    throw new UserError(
+      'its repository is not off-site, or has lost its file config',
+      'bring that back if there was one, or else deploy its Compose file',
+    )
+  if (isIncomplete) notes.push(`${name}: ${unreadableAt(OFFSITE)}`)
+  const [point] = points
+  if (point === undefined) throw new UserError('it has no point off-site', 'deploy its Compose file')
+  const manifest = await repository.manifest<AppManifest>(point.id).catch(error => {
+    const [older] = olderThan({ points }, name, point)
+    throw new UserError(
+      `its point ${point.number} cannot be read: ${reasonOf(error, context)}`,
+      older && `afterwards, ${older}`,
+    )
+  })
+  if (point.isDamaged)
+    notes.push(
+      [
+        `${name}: point ${point.number} is damaged, so it may fail`,
+        ...olderThan({ points }, name, point),
+      ].join('; '),
+    )
+  return { point, manifest }
 }
 
 /** `isPinned` tells whether a unit names a machine, which the new cluster lacks. */

@@ -40,6 +40,7 @@ async function point(
     const Id = starts && url.includes('containers') && ++listings > 1 ? 'second' : 'first'
     response.end(JSON.stringify([{ Id, State: 'running', Names: ['/shop.db.r1.1'] }]))
   })
+  await writeFile(`${folder}/docker.pid`, '')
   await once(docker.listen(`${folder}/docker.sock`), 'listening')
   t.teardown(() => docker.close())
   const data = { 'volumes/db': `${folder}/data`, 'volumes/new': `${folder}/empty` }
