@@ -14,6 +14,7 @@ import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { dataOf } from '../../data/host/replace.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import { OFFSITE, olderThan, unreadableAt } from './catalogue.ts'
+import type { Context } from './context.ts'
 import type { Site } from './places.ts'
 import { machineNamed, roomiest, targetRefusals } from './planner.ts'
 import type { Call, Source } from './recover-source.ts'
@@ -89,7 +90,7 @@ async function planData(
     await context.fleet.look(),
     await places.offsite(kit.offsite, name, kit.password),
   ]
-  const { point, manifest } = await newestOf(repository, name, body.notes)
+  const { point, manifest } = await newestOf(context, repository, name, body.notes)
   const { revision } = manifest
   const namesake = sites.filter(
     site => site.name === (app?.head.home?.name ?? former ?? manifest.head.home?.name),
@@ -131,6 +132,7 @@ async function planData(
 
 /** `newestOf` reads an app's newest point, and adds a note for each doubt about it. @throws UserError */
 async function newestOf(
+  context: Context,
   repository: Repository,
   name: string,
   notes: string[],
