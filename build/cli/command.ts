@@ -29,7 +29,7 @@ export interface Flag {
 }
 
 /**
- * What a command or an action does:
+ * The effect of a command or an action:
  * - `reads` changes nothing;
  * - `writes` makes files or runs a server on this computer, and no machine changes by that;
  * - `plans` changes machines or the releases that they get, so it shows a plan and takes `--dry-run`;
@@ -177,7 +177,7 @@ export function parseCommandLine(command: Command, words: string[]): Arguments {
   return {
     operands,
     rest: command.takesRest ? after : undefined,
-    // What only reads is a dry run already.
+    // A command that only reads is a dry run already.
     warnings: unused
       .filter(name => name !== 'dry-run')
       .map(

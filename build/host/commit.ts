@@ -11,7 +11,7 @@ export const PACKED_COMMIT = 'commit.txt'
 /** `git archive` writes the first of those lines into this file: see .gitattributes beside it. */
 const ARCHIVED_COMMIT = 'build/cli/commit.txt'
 const LINE = /^([0-9a-f]{40,64}(?:-modified)?)(?: (\d+))?$/
-/** What can change an image. A commit of only pages or tests then needs no new image, and restarts no machine. */
+/** These paths can change an image. A commit of only pages or tests then needs no new image, and restarts no machine. */
 const IMAGE_SOURCES = [
   ...['build', 'daemons', 'image', 'kernel-config', 'update-engine'],
   ...['package.json', 'package-lock.json', 'tsconfig.json'],

@@ -1,4 +1,4 @@
-// What fleetctl needs of appd's own rules.
+// The rules of appd that fleetctl needs too.
 
 import type { AlertsChange } from '#lib/alerts/shapes.ts'
 import { changed, hookOf, NO_SETTINGS } from './alerts/settings.ts'

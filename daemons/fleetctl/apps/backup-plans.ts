@@ -1,4 +1,4 @@
-// What `fleetctl backups` says before it changes something.
+// The plans that `fleetctl backups` shows before it changes something.
 
 import { type Offsite, shownUrl } from '#lib/apps/backup/offsite.ts'
 import { timeText } from '#lib/apps/backup/points.ts'

@@ -114,7 +114,7 @@ async function bring(
   const creation: Creation = { io: readingOnce(io), client, replace: flags.on('replace'), replaceable }
   if (isPlanShown(context)) {
     const { steps, isLossy } = await planBring(words, creation, wanted, flags.on('dry-run'))
-    // Whoever names a unit to start has said all. Only a lost text or a stop is worth a question.
+    // A start does no more than the user has typed. Only a lost text or a stop is worth a question.
     if (!(await mayChangeUnits(context, steps, isLossy ? 'Go on?' : undefined))) return 0
   }
   const units = await createAll(words, client, creation, wanted)

@@ -1,4 +1,4 @@
-// What each program does between the plan of a change and the change.
+// The steps of each program between the plan of a change and the change.
 
 import { UserError } from '../errors.ts'
 import type { FlagSpec } from './flags.ts'

@@ -91,7 +91,7 @@ async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, .
   }
   const daemon = new Daemon(world, { strategy, store: STORE, window })
   await daemon.run()
-  // What follows the dots is the daemon's own stop.
+  // The lines after the dots are the daemon's own stop.
   return { acts: acts.join(', ').replace(/…, .*/, '…'), at, state }
 }
 

@@ -1,4 +1,4 @@
-// What the commands of meshctl would change. A plan asks meshd only questions that every release answers.
+// The plans of meshctl's commands. A plan asks meshd only questions that every release answers.
 
 import type { Flags } from '#lib/cli/flags.ts'
 import { UserError } from '#lib/errors.ts'

@@ -1,4 +1,4 @@
-// What docs/backups.md promises with the default --keep, by the true time. It shares no code with retention.ts.
+// The promise of docs/backups.md with the default --keep, by the true time. It shares no code with retention.ts.
 
 import type { Files } from './restic.ts'
 import { DAY, HOUR } from './time.ts'

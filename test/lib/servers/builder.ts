@@ -41,7 +41,7 @@ export class Builder {
   fleet: Fleet = { running: [], rollout: undefined }
   report: Report | undefined
   verdict: Rehearsal = { kind: 'passed' }
-  /** What it has rehearsed last. */
+  /** Its last rehearsal. */
   cast: Cast | undefined
   /** The calls of the last run. */
   steps: string[] = []

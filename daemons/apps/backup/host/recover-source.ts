@@ -1,4 +1,4 @@
-// What `recover` finds at the off-site place.
+// The points that `recover` finds at the off-site place.
 
 import { isDeepStrictEqual } from 'node:util'
 import { isStale } from '#lib/apps/backup/drill.ts'

@@ -1,4 +1,4 @@
-// What restic 0.18 says about damage. `find` and `repair snapshots` mix plain lines into their JSON.
+// The reports of restic 0.18 about damage. `find` and `repair snapshots` mix plain lines into their JSON.
 
 /** A file or folder that cannot be read has an error with one of these. A full disk, for one, has none. */
 const UNREADABLE = /<(data|tree)\/[0-9a-f]+>|not found in (the )?(repository|index)/

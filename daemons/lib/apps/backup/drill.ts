@@ -1,4 +1,4 @@
-// What `recover --trial` leaves behind: docs/protocols/apps-backup.md, "A drill".
+// The points and data that `recover --trial` leaves behind: docs/protocols/apps-backup.md, "A drill".
 
 import type { Head } from '../head.ts'
 import { nameOf, newestFirst } from './points.ts'

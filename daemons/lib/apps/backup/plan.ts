@@ -32,7 +32,7 @@ export interface Scene {
   /** The highest generation of any point that is known. */
   generation: number
   now: number
-  /** What the app's home says about its last point. */
+  /** The home's record of the app's last point. */
   record?: Pick<HomeRecord, 'tookMs' | 'bytes'> | undefined
 }
 

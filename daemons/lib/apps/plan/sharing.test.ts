@@ -1,4 +1,4 @@
-// What a plan says of data that another app has, and of things that one machine has.
+// Plans with data that another app has, and with things that one machine has.
 
 import t from 'tap'
 import { bind, projectOf, volume } from '../../../../test/lib/apps/revisions.ts'

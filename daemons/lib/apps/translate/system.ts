@@ -1,4 +1,4 @@
-// What every machine has. Whatever else a service mounts below these folders is the app's, or one machine's.
+// The paths that every machine has. Any other that a service mounts below these folders is the app's, or one machine's.
 
 import { isWithin } from './paths.ts'
 

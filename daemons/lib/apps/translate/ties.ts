@@ -1,4 +1,4 @@
-// What keeps a service on one machine, besides its data: docs/apps-data.md, "Things of one machine".
+// The things that keep a service on one machine, besides its data: docs/apps-data.md, "Things of one machine".
 
 import { mountsOf } from '../mounted.ts'
 import type { Revision, Service } from '../revision.ts'
