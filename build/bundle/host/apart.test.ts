@@ -34,7 +34,8 @@ t.test('a bundle holds its own program and no other', async t => {
     const held = sources[name].filter(module => mains.has(module))
     t.strictSame(held, [programs.get(name)], name)
   }
-  t.ok(loader.length < 2000, 'nor does the loader hold any')
+  // The smallest program has twice that.
+  t.ok(loader.length < 4000, 'nor does the loader hold any')
 })
 
 t.test('a daemon takes no code from the folder of another', async t => {
