@@ -105,6 +105,7 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: SERVERS,
   },
+  { path: 'test/vm/virtualbox/ova.test.ts', needs: 'machine', tier: 'long', seconds: 3600, of: KITS },
   { path: 'test/vm/arm64/media.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: KITS },
   {
     path: 'test/vm/arm64/server.test.ts',

@@ -11,9 +11,7 @@ const LEFT_OUT = {
   'sudo adduser ': 'changes the host',
   'sudo systemctl restart dnsmasq': 'needs the dnsmasq of the host; the test starts one with the same file',
   'sudo dd if=out/orlop-VERSION.iso ': 'needs a stick; the test starts a machine whose disk has these bytes',
-  'VBoxManage ': 'VirtualBox is not to be had',
-  'ssh -p 2222 ': 'VirtualBox is not to be had',
-  'genisoimage ': 'belongs to VirtualBox',
+  'VBoxManage startvm ': "needs VirtualBox's kernel driver; the test starts the machine without it",
   'vagrant box add https://boxes.example.org/':
     'that server is an example; the test adds the box from a folder',
 }
