@@ -14,6 +14,8 @@ export interface Resolved {
   port: number
   /** The lines of `ssh -G`, by their keyword. */
   options: ReadonlyMap<string, readonly string[]>
+  /** The files that IdentityFile and CertificateFile stand for, by their values in `options`. */
+  paths?: ReadonlyMap<string, string>
 }
 
 export const SSH_PORT = 22
@@ -31,6 +33,13 @@ export function parseDestination(text: string): Destination {
       'write USER@HOST, ssh://USER@HOST:PORT, or a name of your ssh_config',
     )
   return { host, ...(user && { user }), ...(port && { port: Number(port) }) }
+}
+
+/** `formatDestination` writes what `parseDestination` and ssh read. */
+export function formatDestination({ user, host, port }: Destination): string {
+  const before = user === undefined ? '' : `${user}@`
+  if (port === undefined) return `${before}${host}`
+  return `ssh://${before}${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
 /** `readResolved` reads the output of `ssh -G`. */

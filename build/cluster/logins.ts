@@ -32,10 +32,17 @@ export function findLogins(text: string): Login[] {
     const line = keyLine(raw)
     const [, type, base64, comment] = KEY.exec(line) ?? []
     if (base64 === undefined || line.startsWith('#') || keyProblem(line) !== undefined) return []
-    const hash = createHash('sha256').update(Buffer.from(base64, 'base64')).digest('base64')
-    const label = printable(comment || `SHA256:${hash.replace(/=+$/, '')}`)
-    return [{ line: printable(line), key: `${type} ${base64}`, label }]
+    const key = `${type} ${base64}`
+    return [{ line: printable(line), key, label: printable(comment || fingerprintOf(key)) }]
   })
+}
+
+/** `fingerprintOf` returns the fingerprint of a login's `key`, as ssh-keygen prints it. */
+export function fingerprintOf(key: string): string {
+  const hash = createHash('sha256')
+    .update(Buffer.from(key.split(' ')[1]!, 'base64'))
+    .digest('base64')
+  return `SHA256:${hash.replace(/=+$/, '')}`
 }
 
 /** `distinct` keeps the first line of each key. */

@@ -5,6 +5,7 @@ import { ON_MACHINES } from './table-machines.ts'
 const SLOW: Readonly<Record<string, readonly string[]>> = {
   'build/bundle/host/apart': ['build/bundle'],
   'build/cli/host/health': HOST,
+  'build/cluster/host/ssh-keys': ['build/cluster'],
   'build/deb/host/fallback': ['build/deb'],
   'build/vm/switch/host/start': HOST,
   'test/etcd/which-api': V3,

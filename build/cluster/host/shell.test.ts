@@ -21,7 +21,8 @@ const EVIL = `a'b"c $(touch pwned) \`touch pwned\` \\ %s ; ü\n#\n`
 const ID = '0123456789abcdef'
 const FAKES = {
   ssh: 'for last; do :; done\n[ "$1" != -O ] || exit 0\necho "Welcome, $*" | head -c 20\ncd "$HOME" && exec sh -c "$last"',
-  id: 'echo 1000',
+  id: '[ $1 = -u ] && echo 1000 || echo admin',
+  doas: 'echo "doas: Operation not permitted" >&2; exit 1',
   sudo: `[ "$1" != -n ] || { echo 'sudo: a password is required' >&2; exit 1; }
 read -r word && [ "$word" = 'open sesame' ] || { echo 'sudo: 1 incorrect password attempt' >&2; exit 1; }
 shift 4; exec "$@"`,
@@ -34,8 +35,8 @@ function setUp(t, fakes) {
   return folder
 }
 
-async function logIn(t, password) {
-  const folder = setUp(t, FAKES)
+async function logIn(t, password, fakes = {}) {
+  const folder = setUp(t, { ...FAKES, ...fakes })
   useEnvironment(t, {
     PATH: `${folder}/bin:${process.env.PATH}`,
     HOME: folder,
@@ -86,6 +87,53 @@ t.test('sudo gets a password that is typed, and a wrong one is refused', async t
   for (const shell of [await server(asker), await server(asker)])
     t.equal(await shell.run(script('x', sh`echo in`)), 'in\n')
   t.strictSame(asked, ['Password for sudo on admin@host: '])
+})
+
+t.test('a script is whole behind a sudo that reads ahead, as sudo-rs does', async t => {
+  const sudo = `[ "$1" != -n ] || { echo 'sudo-rs: interactive authentication is required' >&2; exit 1; }
+dd bs=8192 count=1 2> /dev/null | grep -qx 'open sesame' && shift 4 && exec "$@"`
+  const shell = await (await logIn(t, 'open sesame', { sudo })).server()
+  t.equal(await shell.run(script('x', sh`echo in; cat`), { input: Readable.from(['put']) }), 'in\nput')
+})
+
+t.test('a script that does not arrive has failed', async t => {
+  const sudo = 'shift; [ "$1" != -k ] || shift; exec "$@" < /dev/null'
+  const shell = await (await logIn(t, undefined, { sudo })).server()
+  await t.rejects(shell.run(script('x', sh`:`)), { message: /^core-01: x failed: .*did not arrive$/ })
+})
+
+t.test('a wrong password is one try, since three may lock the account', async t => {
+  const sudo = `[ "$1" = -n ] || cat >> tries; echo 'sudo: a password is required' >&2; exit 1`
+  const { folder, server } = await logIn(t, 'wrong', { sudo })
+  await t.rejects(server(), { reason: 'sudo refuses the password' })
+  t.equal(readFileSync(join(folder, 'tries'), 'utf8'), 'wrong\n')
+})
+
+t.test('a refusal that no password mends is shown, and none is asked for', async t => {
+  const sudo = `[ "$1" = -n ] && echo 'sudo: a password is required' || echo 'admin is not in the sudoers file.'; exit 1`
+  const { server } = await logIn(t, 'open sesame', { sudo })
+  await t.rejects(server({ secret: async () => t.fail('asked') }), {
+    kind: 'sudo',
+    reason: /^sudo says 'admin is not in the sudoers file.'; .*`admin ALL=/,
+  })
+})
+
+t.test('doas makes root where sudo does not', async t => {
+  const doas = '[ "$1" = -n ] && shift && BY=doas exec "$@"'
+  const shell = await (await logIn(t, undefined, { doas })).server()
+  t.equal(await shell.run(script('x', sh`echo $BY`)), 'doas\n')
+})
+
+t.test('what a server prints in place of a script is shown', async t => {
+  const ssh = `seq 100000; echo 'Please login as the user "ubuntu" rather than the user "admin".'; echo; exit 142`
+  const { server } = await logIn(t, undefined, { ssh })
+  await t.rejects(server(), { kind: 'account', reason: /^it says 'Please login .*; name it as ubuntu@host$/ })
+})
+
+t.test("a connection that breaks after a warning of sudo's is no refusal", async t => {
+  const shell = await (await logIn(t, 'open sesame')).server()
+  const breaking = script('x', sh`echo 'sudo: unable to resolve host' >&2; exit 255`)
+  await t.rejects(shell.run(breaking), { kind: 'connection' })
 })
 
 t.test('files arrive whole, or not at all', async t => {

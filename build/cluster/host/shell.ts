@@ -3,9 +3,11 @@ import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
+import type { Destination } from '../destination.ts'
 import type { Script } from '../script.ts'
 import {
   BEGINNING,
@@ -17,6 +19,7 @@ import {
   remoteCommand,
   type Sudo,
 } from '../ssh-arguments.ts'
+import { LOGIN_REFUSED, type Obstacle, refusalOf, SSH_FAILED } from '../ssh-refusals.ts'
 import { Stall } from './stall.ts'
 
 export interface RunOptions {
@@ -35,6 +38,8 @@ export interface RunOptions {
   isUnprivileged?: boolean
   /** ssh may ask at the terminal. */
   mayAsk?: boolean
+  /** The script's errors include the server's banner, in which PAM says why it refuses an account. */
+  showsBanner?: boolean
 }
 
 /** `Shell` runs scripts as root on one server. */
@@ -44,9 +49,6 @@ export interface Shell {
   /** Closes the connection. The next script logs in again. */
   hangUp(): Promise<void>
 }
-
-/** `sudo` and `login` are refusals of a server that has answered. */
-type Obstacle = 'connection' | 'login' | 'sudo'
 
 /** `Unreachable` says that there was no login, or that the connection broke. */
 export class Unreachable extends UserError {
@@ -68,14 +70,17 @@ export class Unreachable extends UserError {
 
 /** ssh has one exit status for all failures, so only its words tell them apart. */
 function obstacleIn(line: string): Obstacle {
-  if (/Permission denied|Host key verification failed|Too many authentication/.test(line)) return 'login'
+  if (LOGIN_REFUSED.test(line)) return 'login'
   return /sudo/.test(line) ? 'sudo' : 'connection'
 }
 
 const SILENCE_MS_MAX = 600_000
 const OUTPUT_BYTES_MAX = 16 << 20
 const LINE_LENGTH_MAX = 400
-const SSH_FAILED = 255
+/** So much is kept of the end of what a server says in place of a script. */
+const SAID_LENGTH_MAX = 4096
+/** sudo waits for ever for a second try, if the password was changed since the login. */
+const PASSWORD_MS_MAX = 120_000
 /** A password is typed once, so the connection must outlast a build and the user's reading of the plan. */
 const PERSIST = '30m'
 
@@ -86,15 +91,25 @@ export class SshShell implements Shell {
   readonly #route: Route
   readonly #folder: string
   readonly #signal: AbortSignal
+  readonly #destination: Destination
   #socket: string | undefined
 
-  /** @param place.folder for the socket of the connection */
-  constructor(name: string, route: Route, sudo: Sudo, place: { folder: string; signal: AbortSignal }) {
+  /**
+   * @param place.folder for the socket of the connection
+   * @param place.destination as the user typed it, for advice
+   */
+  constructor(
+    name: string,
+    route: Route,
+    sudo: Sudo,
+    place: { folder: string; signal: AbortSignal; destination?: Destination },
+  ) {
     this.#name = name
     this.#route = route
     this.sudo = sudo
     this.#folder = place.folder
     this.#signal = place.signal
+    this.#destination = place.destination ?? { host: route.host }
   }
 
   async run(script: Script, options: RunOptions = {}): Promise<string> {
@@ -102,21 +117,23 @@ export class SshShell implements Shell {
     const { timeoutMs = SILENCE_MS_MAX } = options
     const sudo: Sudo = options.isUnprivileged ? { kind: 'none' } : this.sudo
     using stall = new Stall(timeoutMs)
-    const words = [...this.#arguments(options.mayAsk === true), remoteCommand(sudo)]
+    const words = [...this.#arguments(options), remoteCommand(sudo)]
     const child = spawn('ssh', words, { signal: AbortSignal.any([this.#signal, stall.signal]) })
     const ended = new Promise<number | Error>(resolve => {
       child.on('error', resolve).on('close', status => resolve(status ?? SSH_FAILED))
     })
-    let last = ''
+    let [last, stderr] = ['', '']
     child.stderr.on('data', stall.putOff)
     createInterface({ input: child.stderr }).on('line', line => {
       last = printable(line).trim().slice(0, LINE_LENGTH_MAX) || last
+      stderr = `${stderr}${line.slice(0, LINE_LENGTH_MAX)}\n`.slice(-SAID_LENGTH_MAX)
       options.onLine?.(printable(line))
     })
     // A script may end before it has read its input, and is then judged by its status.
     let unread: unknown
+    const begun = Promise.withResolvers<void>()
     const input = async function* () {
-      yield inputOf(script, sudo)
+      yield* opening(script, sudo, Promise.race([begun.promise, ended]))
       try {
         for await (const piece of options.input ?? []) {
           yield piece
@@ -128,7 +145,12 @@ export class SshShell implements Shell {
       }
     }
     pipeline(input, child.stdin).catch(() => undefined)
-    const text = await readOutput(child.stdout, options.output, stall.putOff).catch((error: unknown) => {
+    const { text, hasBegun } = await readOutput(
+      child.stdout,
+      options.output,
+      stall.putOff,
+      begun.resolve,
+    ).catch((error: unknown) => {
       child.kill()
       throw error instanceof RangeError
         ? new UserError(`${this.#name}: ${script.name}: ${error.message}`)
@@ -141,10 +163,12 @@ export class SshShell implements Shell {
     if (stall.signal.aborted)
       throw new Unreachable(this.#name, `${script.name} ${stall.describe()}`, 'connection')
     if (status instanceof Error) throw status
-    if (status === SSH_FAILED || text === undefined)
-      throw last === ''
-        ? new Unreachable(this.#name, 'the connection was closed', 'connection')
-        : new Unreachable(this.#name, last)
+    if (!hasBegun) {
+      const { reason, kind } = refusalOf({ status, stdout: text, stderr }, this.#destination)
+      throw new Unreachable(this.#name, reason, kind)
+    }
+    if (status === SSH_FAILED)
+      throw new Unreachable(this.#name, last || 'the connection was closed', 'connection')
     if (status !== 0)
       throw new UserError(`${this.#name}: ${script.name} failed: ${last || `status ${status}`}`)
     return text
@@ -152,36 +176,54 @@ export class SshShell implements Shell {
 
   async hangUp(): Promise<void> {
     if (this.#socket === undefined) return
-    const words = this.#arguments(false)
+    const words = this.#arguments({})
     this.#socket = undefined
     // It fails if there is no connection, which is what is wanted.
     await tryTool('ssh', ['-O', 'exit', ...words]).catch(() => undefined)
   }
 
-  #arguments(mayAsk: boolean): string[] {
+  #arguments({ mayAsk, showsBanner }: RunOptions): string[] {
     this.#socket ??= join(this.#folder, randomBytes(4).toString('hex'))
     const sharing = { ControlMaster: 'auto', ControlPath: quotedPath(this.#socket), ControlPersist: PERSIST }
-    const settings = { ...FOR_SCRIPTS, ...sharing, BatchMode: mayAsk ? 'no' : 'yes' }
+    const settings = {
+      ...FOR_SCRIPTS,
+      ...sharing,
+      ...(showsBanner && { LogLevel: 'INFO' }),
+      BatchMode: mayAsk ? 'no' : 'yes',
+    }
     return [...optionsOf(settings), ...this.#route.options, '--', this.#route.host]
   }
 }
 
-/** `readOutput` returns what follows `BEGINNING`; undefined if the script has not begun. */
+/** `opening` sends a script only when sudo is done with the password: sudo-rs reads ahead, and drops what follows it. */
+async function* opening(script: Script, sudo: Sudo, begun: Promise<unknown>): AsyncGenerator<Buffer> {
+  const bytes = inputOf(script, sudo)
+  const scriptAt = sudo.kind === 'password' ? bytes.indexOf('\n') + 1 : 0
+  if (scriptAt > 0) {
+    yield bytes.subarray(0, scriptAt)
+    await Promise.race([begun, sleep(PASSWORD_MS_MAX, undefined, { ref: false })])
+  }
+  yield bytes.subarray(scriptAt)
+}
+
+/** `readOutput` returns what follows `BEGINNING`, or else the end of what came in its place. */
 async function readOutput(
   stream: AsyncIterable<Buffer>,
   output: RunOptions['output'],
   onProgress: () => void,
-): Promise<string | undefined> {
+  onBegun: () => void,
+): Promise<{ text: string; hasBegun: boolean }> {
   let greeting: Buffer | undefined = Buffer.alloc(0)
   const pieces: Buffer[] = []
   let size = 0
   for await (let piece of stream) {
     onProgress()
     if (greeting !== undefined) {
-      const all: Buffer = Buffer.concat([greeting.subarray(-BEGINNING.length), piece])
+      const all: Buffer = Buffer.concat([greeting.subarray(-SAID_LENGTH_MAX), piece])
       const at = all.indexOf(BEGINNING)
       greeting = at < 0 ? all : undefined
       if (at < 0) continue
+      onBegun()
       piece = all.subarray(at + BEGINNING.length)
     }
     size += piece.length
@@ -189,5 +231,5 @@ async function readOutput(
     else if (size > OUTPUT_BYTES_MAX) throw new RangeError(`its answer exceeds ${OUTPUT_BYTES_MAX >> 20} MiB`)
     else pieces.push(piece)
   }
-  return greeting === undefined ? Buffer.concat(pieces).toString('utf8') : undefined
+  return { text: (greeting ?? Buffer.concat(pieces)).toString('utf8'), hasBegun: greeting === undefined }
 }

@@ -1,15 +1,25 @@
 import { lookup } from 'node:dns/promises'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
-import { homedir, tmpdir } from 'node:os'
+import { tmpdir } from 'node:os'
 import { UserError } from '#lib/errors.ts'
 import { tryTool } from '#lib/host/run.ts'
-import { parseDestination, type Resolved, readResolved } from '../destination.ts'
-import { distinct, findLogins, type Login } from '../logins.ts'
-import { script, sh } from '../script.ts'
+import { printable } from '#lib/printable.ts'
+import { type Destination, parseDestination, type Resolved, readResolved } from '../destination.ts'
+import type { Login } from '../logins.ts'
+import { type Code, script, sh } from '../script.ts'
 import type { Machine } from '../settings.ts'
-import { machineSettings, optionsOf, type Route, userRoute } from '../ssh-arguments.ts'
+import {
+  machineSettings,
+  missingKeys,
+  optionsOf,
+  type Route,
+  type Sudo,
+  userRoute,
+} from '../ssh-arguments.ts'
+import { noSudoRefusal, sudoRefusal, wantsPassword } from '../ssh-refusals.ts'
 import { type Shell, SshShell, Unreachable } from './shell.ts'
+import { expandKeyPaths, offeredKeys } from './ssh-keys.ts'
 
 /** `Asker` is the person at the terminal. */
 export interface Asker {
@@ -29,11 +39,8 @@ export interface Reach {
   route(machine: Machine): Promise<Route>
 }
 
-const WHO = script(
-  'logging in',
-  sh`[ "$(id -u)" != 0 ] && { sudo -n true 2>&1 && echo free || :; } || echo root`,
-)
-const NOTHING = script('logging in', sh`:`)
+const WHO = script('logging in', sh`id -u; id -un || :`)
+const USER_LENGTH_MAX = 64
 /** The path of a socket has about 100 bytes, and macOS's own temporary folder takes half of them. */
 const TEMPORARY_LENGTH_MAX = 40
 
@@ -42,6 +49,7 @@ export class Ssh implements Reach {
   readonly #place: { folder: string; signal: AbortSignal }
   readonly #knownHosts: string
   readonly #resolved = new Map<string, ReturnType<Reach['resolve']>>()
+  readonly #routes = new Map<string, Promise<Route>>()
   readonly #shared = new Map<string, Shell>()
   readonly #shells: Shell[] = []
   #password = process.env.ORLOP_SUDO_PASSWORD
@@ -62,39 +70,50 @@ export class Ssh implements Reach {
   }
 
   async keysFor(destination: string): Promise<Login[]> {
-    const { options } = await this.resolve(destination)
-    const expand = (path: string) => path.replace(/^~(?=\/)/, homedir())
-    const [agent = ''] = options.get('identityagent') ?? []
-    const socket = /^[~/]/.test(agent) ? [`SSH_AUTH_SOCK=${expand(agent)}`] : []
-    const answers = await Promise.all([
-      tryTool('env', [...socket, 'ssh-add', '-L']),
-      ...(options.get('identityfile') ?? []).map(path =>
-        tryTool('ssh-keygen', ['-y', '-P', '', '-f', expand(path)]),
-      ),
-    ])
-    return distinct(answers.flatMap(({ stdout }) => findLogins(stdout.toString())))
+    return await offeredKeys(await this.resolve(destination))
   }
 
   async server(name: string, destination: string, asker?: Asker): Promise<Shell> {
-    const shell = this.#open(name, userRoute(parseDestination(destination)), 'none')
+    const typed = parseDestination(destination)
+    const shell = this.#open(name, userRoute(typed), 'none', typed)
     const mayAsk = asker !== undefined
-    const who = (await shell.run(WHO, { mayAsk, ...(mayAsk && { timeoutMs: Infinity }) })).trim()
-    if (who === 'root') return shell
-    shell.sudo = { kind: 'free' }
-    if (who.endsWith('free')) return shell
-    if (!/password|authentication/.test(who))
-      throw new Unreachable(name, 'the user is not root, and has no sudo', 'sudo')
-    for (const isAsked of mayAsk ? [false, true] : [false]) {
+    const who = await shell.run(WHO, { mayAsk, showsBanner: true, ...(mayAsk && { timeoutMs: Infinity }) })
+    const [id, user] = who.split('\n').map(line => printable(line).slice(0, USER_LENGTH_MAX))
+    if (id === '0') return shell
+    const way = await this.#wayToRoot(shell, user || 'USER', destination, asker)
+    if (way.kind === 'refused') throw new Unreachable(name, way.reason, 'sudo')
+    shell.sudo = way
+    return shell
+  }
+
+  async #wayToRoot(
+    shell: Shell,
+    user: string,
+    destination: string,
+    asker?: Asker,
+  ): Promise<Sudo | { kind: 'refused'; reason: string }> {
+    const refused = (reason: string) => ({ kind: 'refused', reason }) as const
+    // The trial runs sh, as scripts do, since sudoers may allow only some programs. -k ignores a password that sudo
+    // remembers from another login, and would forget in the middle of the work.
+    let sudo = await attempt(shell, 'sudo', sh`sudo -n -k sh -c :`)
+    if (sudo.kind === 'granted') return { kind: 'free' }
+    const doas = await attempt(shell, 'doas', sh`doas -n sh -c :`)
+    if (doas.kind === 'granted') return { kind: 'doas' }
+    if (sudo.kind === 'missing')
+      return refused(noSudoRefusal(doas.kind === 'missing' ? undefined : doas.said, user))
+    for (const isAsked of asker === undefined ? [false] : [false, true]) {
+      if (!wantsPassword(sudo.said)) break
       if (isAsked) this.#password = await asker!.secret(`Password for sudo on ${destination}: `)
-      if (this.#password === undefined) continue
-      shell.sudo = { kind: 'password', password: this.#password }
-      if (await shell.run(NOTHING).then(() => true, ifUnreachable(false))) return shell
+      const password = this.#password
+      if (password === undefined) continue
+      // The password comes alone. sudo would take further lines for further tries, and three may lock the account.
+      sudo = await attempt(shell, 'sudo', sh`printf '%s\\n' ${password} | sudo -k -S -p '' sh -c :`)
+      if (sudo.kind === 'granted') return { kind: 'password', password }
     }
+    if (!wantsPassword(sudo.said)) return refused(sudoRefusal(sudo.said, user, parseDestination(destination)))
     const hint = 'type it at a terminal, or set ORLOP_SUDO_PASSWORD'
-    throw new Unreachable(
-      name,
+    return refused(
       this.#password === undefined ? `sudo wants a password; ${hint}` : 'sudo refuses the password',
-      'sudo',
     )
   }
 
@@ -107,12 +126,17 @@ export class Ssh implements Reach {
   }
 
   async route(machine: Machine): Promise<Route> {
-    const settings = machineSettings(machine, await this.resolve(machine.ssh), this.#knownHosts)
-    return { options: optionsOf(settings), host: parseDestination(machine.ssh).host }
+    const old = await this.resolve(machine.ssh)
+    const options = optionsOf(machineSettings(machine, old, this.#knownHosts))
+    const { host } = parseDestination(machine.ssh)
+    const key = JSON.stringify([machine.ssh, options])
+    const withKeys = (orlop: Resolved) => ({ options: [...options, ...missingKeys(old, orlop)], host })
+    if (!this.#routes.has(key)) this.#routes.set(key, configurationOf({ options, host }).then(withKeys))
+    return await this.#routes.get(key)!
   }
 
-  #open(name: string, route: Route, kind: 'none' | 'free'): SshShell {
-    const shell = new SshShell(name, route, { kind }, this.#place)
+  #open(name: string, route: Route, kind: 'none' | 'free', destination?: Destination): SshShell {
+    const shell = new SshShell(name, route, { kind }, { ...this.#place, ...(destination && { destination }) })
     this.#shells.push(shell)
     return shell
   }
@@ -131,11 +155,27 @@ export function ifUnreachable<T>(value: T): (error: unknown) => T {
   }
 }
 
-async function resolve(destination: string): ReturnType<Reach['resolve']> {
-  const { options, host } = userRoute(parseDestination(destination))
-  const { status, stdout, stderr } = await tryTool('ssh', ['-G', '-T', ...options, '--', host])
+/** `attempt` runs a command that asks a program for root. */
+async function attempt(
+  shell: Shell,
+  program: string,
+  command: Code,
+): Promise<{ kind: 'granted' | 'missing' | 'refused'; said: string }> {
+  const code = sh`command -v ${program} > /dev/null || { echo missing; exit; }
+said=$(${command} 2>&1) && echo granted || printf 'refused\\n%s' "$said"`
+  const [kind, ...said] = (await shell.run(script('logging in', code))).split('\n')
+  return { kind: kind === 'granted' || kind === 'missing' ? kind : 'refused', said: said.join('\n') }
+}
+
+async function configurationOf(route: Route): Promise<Resolved> {
+  const { status, stdout, stderr } = await tryTool('ssh', ['-G', '-T', ...route.options, '--', route.host])
   if (status !== 0) throw new UserError(`ssh cannot read its configuration: ${stderr.trim().split('\n')[0]}`)
   const resolved = readResolved(stdout.toString())
+  return { ...resolved, paths: await expandKeyPaths(resolved, route) }
+}
+
+async function resolve(destination: string): ReturnType<Reach['resolve']> {
+  const resolved = await configurationOf(userRoute(parseDestination(destination)))
   // Behind a jump host the name may mean nothing here. The address is needed only to notice NAT.
   const found = isIPv4(resolved.host)
     ? { address: resolved.host }
