@@ -43,7 +43,11 @@ export async function lookAtAll(
   }
   const refusals = named.flatMap(({ name, ssh }) => {
     const result = results.get(name)
-    const hint = result instanceof Unreachable && result.kind !== 'sudo' ? `; try \`ssh ${ssh}\`` : ''
+    // Refusals of the account and of sudo bring their own way out.
+    const hint =
+      result instanceof Unreachable && result.kind !== 'sudo' && result.kind !== 'account'
+        ? `; try \`ssh ${ssh}\``
+        : ''
     return result instanceof Unreachable ? `${name} (${ssh}): ${result.reason.replace(/\.$/, '')}${hint}` : []
   })
   return {
