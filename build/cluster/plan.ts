@@ -64,6 +64,8 @@ const JUMP_BYTES_MAX = 400 * MIB
 const DISK_BYTES_MIN = 4e9
 const WAY_AROUND =
   "start the provider's rescue system, or the disc of `orlop cluster iso`, and type this again"
+const REINSTALL =
+  "reinstall it at the provider with any Linux, or start the provider's rescue system, and type this again"
 
 /** `planServers` returns the plan, and all reasons against it. With a reason, nothing may be changed. */
 export function planServers(
@@ -146,7 +148,9 @@ function stageOf(
   const identity = orlop?.identity
   const owner = facts.owners.find(one => one.id === id)
   if (identity !== undefined && identity.id !== id)
-    return { refusal: `it is ${identity.name} of another cluster, ${identity.id}; remove it there first` }
+    return {
+      refusal: `it is ${identity.name} of another cluster, ${identity.id}; in that cluster's folder, \`orlop cluster remove ${identity.name}\` resets it for \`create\` or \`add\` there. For this folder, ${REINSTALL}`,
+    }
   const stranger = [identity, owner].find(
     one => one !== undefined && (one.name !== name || known === undefined),
   )
@@ -166,7 +170,9 @@ function stageOf(
   if (identity !== undefined) return 'memory'
   if (orlop === undefined) return 'foreign'
   if (ground.trusted.includes(orlop.trust)) return orlop.isOnDisk ? 'spare' : 'disc'
-  return { refusal: `it runs an Orlop that trusts other keys, and allows no kexec; ${WAY_AROUND}` }
+  return {
+    refusal: `it runs an Orlop that trusts other keys, and allows no kexec; name the folder of the cluster that it was in with --cluster, or ${REINSTALL}`,
+  }
 }
 
 /** `disksAgain` finds the disks of cluster.yml under Orlop. Those that are half erased have lost their UUIDs. */

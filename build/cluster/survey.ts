@@ -8,8 +8,16 @@ import { decodeIdentity, IDENTITY_FILE, type Identity } from './identity.ts'
 import { type Applied, newest } from './lineage.ts'
 import { ORDER_FILE, type Order } from './order.ts'
 import { after, jsonOf, linesOf, readSections, type Script, sectionsScript } from './script.ts'
-import { BUILDER_FOLDER, COMMAND_FILE, RECORD_FILE, UNFINISHED_FILE } from './scripts/places.ts'
+import {
+  BUILDER_FOLDER,
+  COMMAND_FILE,
+  IMAGE_ROOT,
+  RECORD_FILE,
+  STORED_ROOT,
+  UNFINISHED_FILE,
+} from './scripts/places.ts'
 import type { Machine } from './settings.ts'
+import { readTrust, type Trust } from './trust.ts'
 import { USER_DATA_FILE } from './user-data.ts'
 import { reportedVersion } from './versions.ts'
 
@@ -31,6 +39,7 @@ export interface Seen {
   isHolding: boolean
   /** Absent unless it is set up to build. */
   order: Order | undefined
+  trust?: Trust
   /** Its memory, and the size of STATE. */
   room: { memoryBytes: number; diskBytes: number }
   etcd: NonNullable<Node['seen']>
@@ -63,6 +72,8 @@ export const SURVEY_COMMANDS = {
   unfinished: `ls ${UNFINISHED_FILE}`,
   holding: `[ ! -e ${COMMAND_FILE} ] || flock -sn ${COMMAND_FILE} true || echo yes`,
   order: `cat ${BUILDER_FOLDER}/cluster/${ORDER_FILE}`,
+  imageRoot: `cat ${IMAGE_ROOT}`,
+  storedRoot: `cat ${STORED_ROOT}`,
   room: `sed -n 's/^MemTotal: *//p' /proc/meminfo; df -Pk /var/lib | awk 'END { print $2 }'`,
   settings: `cat ${ETCD_SETTINGS}`,
   etcd: 'systemctl is-active etcd.service',
@@ -101,6 +112,7 @@ export function readSurvey(output: string): Seen {
     isUnfinished: Boolean(sections.unfinished),
     isHolding: Boolean(sections.holding),
     order: order?.orlop === undefined ? undefined : (order as Order),
+    trust: readTrust(sections.imageRoot, sections.storedRoot),
     room: { memoryBytes, diskBytes },
     etcd: {
       settings: sections.settings ?? '',

@@ -1,5 +1,7 @@
 import { UserError } from '#lib/errors.ts'
-import { keyIdOf, publicKeyOf } from '../../update-engine/release/envelope.ts'
+import { decodeEnvelope, keyIdOf, publicKeyOf } from '../../update-engine/release/envelope.ts'
+import { Fields } from '../../update-engine/release/fields.ts'
+import { parseStrict } from '../../update-engine/release/json.ts'
 import { ROLE_NAMES, type RoleName, type RootText } from '../../update-engine/release/root.ts'
 import { KEY_NAME } from './keyfile.ts'
 
@@ -36,6 +38,12 @@ export function firstRootText(
     ...(isForDevelopment ? { development: true as const } : {}),
   }
   return changeRoot(nothing, { add: keys, threshold, expires })
+}
+
+/** `chainOf` returns the version of the first root in this one's chain. It verifies nothing. @throws UserError */
+export function chainOf(envelope: Uint8Array, what: string): number {
+  const fields = new Fields(parseStrict(decodeEnvelope(envelope, what).payload, what), what)
+  return fields.has('first') ? fields.integer('first', 1) : 1
 }
 
 /**

@@ -51,6 +51,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: FIXES,
   },
+  {
+    path: 'test/vm/builder/rekey.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 3000,
+    image: 'quick',
+    of: FIXES,
+  },
   { path: 'test/vm/builder/memory.test.ts', needs: 'machines', tier: 'long', seconds: 4200, of: FIXES },
   {
     path: 'test/vm/servers/hoster.test.ts',

@@ -250,6 +250,13 @@ export const LISTED: readonly Listed[] = [
     of: ['build/cluster'],
   },
   {
+    path: 'build/cluster/host/rekey.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 15,
+    of: ['build/cluster'],
+  },
+  {
     path: 'build/cluster/nightly/host/night.test.ts',
     needs: 'processes',
     tier: 'quick',

@@ -3,7 +3,7 @@ import { ARCH_FLAG } from './arch.ts'
 import { KEY_FLAGS } from './operator.ts'
 
 const GROWING = ['create', 'add']
-const CHANGING = [...GROWING, 'remove', 'apply', 'update']
+const CHANGING = [...GROWING, 'remove', 'apply', 'rekey', 'update']
 const BUILDING = ['create', 'update', 'iso']
 
 export const CLUSTER_FLAGS: Record<string, Flag> = {
@@ -87,8 +87,8 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   },
   overrule: {
     type: 'boolean',
-    help: "apply: also a folder that has not seen a colleague's change",
-    actions: ['apply'],
+    help: "apply, rekey: also a folder that has not seen a colleague's change",
+    actions: ['apply', 'rekey'],
   },
   now: { type: 'boolean', help: 'update: restart the machines at once, one at a time', actions: ['update'] },
   back: {
@@ -115,7 +115,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     actions: ['update'],
   },
   quick: { type: 'boolean', help: 'compress faster, for a trial; the image is larger', actions: BUILDING },
-  'passphrase-file': { ...KEY_FLAGS['passphrase-file']!, actions: [...BUILDING, 'remove', 'apply'] },
+  'passphrase-file': { ...KEY_FLAGS['passphrase-file']!, actions: [...BUILDING, 'remove', 'apply', 'rekey'] },
   json: { type: 'boolean', help: 'status: print JSON', actions: ['status'] },
 }
 
@@ -127,6 +127,10 @@ export const CLUSTER_EXAMPLES: Command['examples'] = [
   ['npm run orlop -- cluster add root@203.0.113.20', 'takes one more server over'],
   ['npm run orlop -- cluster remove core-02', 'drains a machine and takes it out, or shuts a dead one out'],
   ['npm run orlop -- cluster apply', 'applies your changes of the folder, such as a line in authorized_keys'],
+  [
+    'npm run orlop -- cluster rekey',
+    'gives the machines a new root key, when the old one or its passphrase is lost',
+  ],
   ['npm run orlop -- cluster status', 'lists the machines; exits with 1 if a person is needed'],
   [
     'npm run orlop -- cluster update',

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
-import { apply } from '../../cluster/host/apply.ts'
+import { apply, rekey } from '../../cluster/host/apply.ts'
 import { mistakesIn, pendingOf } from '../../cluster/host/configure.ts'
 import { discLines, makeDisc } from '../../cluster/host/disc.ts'
 import { Folder } from '../../cluster/host/folder.ts'
@@ -10,6 +10,7 @@ import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
 import { packProgram } from '../../cluster/host/pack.ts'
 import { readKeyFiles } from '../../cluster/host/prepare.ts'
 import { deploy, dnsAdvice, fleetctl, ssh, unsetAdvice, whyNoDeploy } from '../../cluster/host/reach.ts'
+import { keyTroubles } from '../../cluster/host/rekey.ts'
 import { Releases } from '../../cluster/host/releases.ts'
 import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
@@ -65,6 +66,11 @@ const ACTIONS: Record<string, Action> = {
         overrules: parsed.set('overrule'),
         rotates: parsed.set('rotate'),
       }),
+  },
+  rekey: {
+    effect: 'plans',
+    operands: '',
+    run: (session, parsed) => rekey(session, { ...askingOf(parsed), overrules: parsed.set('overrule') }),
   },
   status: { effect: 'reads', operands: '', run: status },
   update: {
@@ -221,7 +227,9 @@ async function status(session: Session, parsed: Arguments): Promise<number> {
   const mistakes = await mistakesIn(folder, folder.settings, folder.logins)
   const differing = mistakes.length > 0 ? [] : pendingOf(folder, cluster).map(({ machine }) => machine.name)
   const result = statusOf(folder.settings, cluster, differing, Date.now())
-  result.notes.push(...mistakes)
+  const keys = await keyTroubles(session, cluster)
+  result.notes.push(...keys.notes, ...mistakes)
+  result.problems.push(...keys.problems)
   for (const line of parsed.set('json') ? [JSON.stringify(result)] : statusLines(result, Date.now()))
     print(line)
   return result.problems.length > 0 ? 1 : 0

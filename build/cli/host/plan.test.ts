@@ -51,7 +51,14 @@ const SAMPLES = {
   ],
 }
 /** These need servers. The tests beside their code try their dry runs. */
-const ON_SERVERS = { create: 'grow', add: 'grow', remove: 'remove', apply: 'apply', update: 'update' }
+const ON_SERVERS = {
+  create: 'grow',
+  add: 'grow',
+  remove: 'remove',
+  apply: 'apply',
+  rekey: 'rekey',
+  update: 'update',
+}
 
 const ROWS = COMMANDS.flatMap(command => {
   const { name, effect, actions = [] } = command

@@ -122,7 +122,12 @@ t.test('a machine that goes away is named, and the command fails', async t => {
 t.test('keys that are needed are opened before anything changes', async t => {
   const rig = withBob()
   rmSync(join(rig.top, 'keys/development/private/root-1.key'))
-  await refuses(t, rig, 'apply --yes --rotate', /has to be signed by/)
+  await refuses(
+    t,
+    rig,
+    'apply --yes --rotate',
+    /lacks the cluster's root key; copy .*`orlop cluster rekey`, which also does all/,
+  )
   const bare = withBob()
   bare.world.at(1).files.delete('/var/lib/orlop-builder/cluster/builder.json')
   rmSync(join(bare.top, 'keys/development/private'), { recursive: true })

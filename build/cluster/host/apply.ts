@@ -2,7 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { nextRecord, revisionOf } from '../lineage.ts'
 import { ROTATE } from '../scripts/members.ts'
-import { builderOf, type Settings } from '../settings.ts'
+import { builderOf, installed } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
 import { builderLines, losesKeys, replaceKeys, settleBuilder } from './equip.ts'
@@ -17,6 +17,7 @@ import {
   withLock,
 } from './machines.ts'
 import { stepFor } from './members.ts'
+import { exposedLine, makeKeys, rekeyLines, rootless, settleRoot } from './rekey.ts'
 import { stock, updateServerOf } from './serve.ts'
 import { confirm, refuse, type Session, shown } from './session.ts'
 import { join } from './start.ts'
@@ -28,6 +29,26 @@ export interface ApplyOptions {
   overrules: boolean
   /** Replaces the mesh's secret, and the keys that a builder has. */
   rotates: boolean
+  /** Replaces all keys, without the old root key. */
+  rekeys?: boolean
+}
+
+/** What becomes of the signing keys. With `wait` they should be replaced, but this computer cannot, and does the rest. */
+type Keys = 'keep' | 'rotate' | 'rekey' | 'wait'
+
+/** `rekey` is `apply --rotate` for somebody who lacks the root key. @throws UserError */
+export async function rekey(session: Session, options: Omit<ApplyOptions, 'rotates'>): Promise<void> {
+  const { folder, print } = session
+  const cluster = folder.history.length === 0 ? await firstSurvey(session) : undefined
+  if (cluster === undefined || lastRecord(cluster) !== undefined)
+    return await apply(session, { ...options, rotates: true, rekeys: true })
+  // The cluster has ended, or its `create` has not. That command gives the machines the root key.
+  if (installed(folder.settings).length > 0) needAnswer(cluster)
+  for (const line of rekeyLines(session, [])) print(line)
+  if (options.isDryRun) return
+  if (!options.isSure) await confirm(session, 'rekey', 'add --yes')
+  await makeKeys(session, cluster)
+  print(`Type \`orlop cluster create\` now, and commit ${folder.shown('')} to git.`)
 }
 
 /** `apply` brings the machines to what the folder says, one at a time. @throws UserError */
@@ -38,15 +59,17 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   needAnswer(cluster)
   if (folder.history.length === 0 && lastRecord(cluster) === undefined)
     throw new UserError('the cluster has not been started', 'type its `orlop cluster create` again')
-  needDescent(session, cluster, options.overrules)
+  needDescent(session, cluster, options.overrules, options.rekeys)
+  const keys = await judgeKeys(session, cluster, options)
   const pending = pendingOf(folder, cluster)
   const settles = !['done', 'wait'].includes(stepFor(session, cluster).kind)
-  const replacesKeys =
-    losesKeys(cluster, folder.settings) || (options.rotates && builderOf(folder.settings) !== undefined)
+  const lacking = rootless(cluster, folder.chain).map(({ machine }) => machine.name)
   const plan = [
     ...pendingLines(pending),
-    ...(await builderLines(session, cluster)),
-    ...(replacesKeys ? ['The keys that sign updates are replaced.'] : []),
+    ...(keys === 'rekey' ? rekeyLines(session, cluster) : []),
+    ...(keys !== 'rekey' && lacking.length > 0 ? [`The new root key goes to ${lacking.join(', ')}.`] : []),
+    ...(keys === 'wait' ? [] : await builderLines(session, cluster, keys === 'rekey')),
+    ...(keys === 'rotate' ? ['The keys that sign updates are replaced.'] : []),
     ...(settles ? ['etcd gets the right members.'] : []),
     ...(options.rotates ? ['The mesh gets a new secret.'] : []),
   ]
@@ -56,17 +79,37 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   if (plan.length === 0 && !isStored) print('They get a copy of the folder, by which they know an older one.')
   if (speakerOf(cluster) === undefined) session.progress.note(NO_MAJORITY)
   if (!options.isDryRun && (plan.length > 0 || !isStored)) {
-    if (plan.length > 0 && !options.isSure) await confirm(session, 'yes', 'add --yes')
-    if (replacesKeys) await session.releases.needRootKey()
-    else if (lacksBuilder(cluster, folder.settings)) await session.releases.unlock()
-    await withLock(session, cluster, () => change(session, cluster, options, replacesKeys))
+    if (plan.length > 0 && !options.isSure)
+      await confirm(session, keys === 'rekey' ? 'rekey' : 'yes', 'add --yes')
+    if (keys === 'rotate') await session.releases.needRootKey()
+    else if (keys === 'keep' && signs(session, cluster)) await session.releases.unlock()
+    await withLock(session, cluster, () => change(session, cluster, options, keys))
     print(`Commit ${folder.shown('')} to git.`)
   }
   if (!options.rotates && pending.some(({ change }) => change.revoked.length > 0))
     print(
       "Whoever had a login may know the cluster's secrets: replace them with `orlop cluster apply --rotate`.",
     )
-  refuse(awayLines(cluster), 'apply again when it is back, or remove it')
+  if (keys === 'wait') print(`Note that ${exposedLine(folder.exposedBy!)}.`)
+  const again =
+    keys === 'rekey' ? 'the others have the new root key; run `orlop cluster apply`' : 'apply again'
+  refuse(awayLines(cluster), `${again} when it is back, or remove it`)
+}
+
+/** @throws UserError if the keys must be replaced, and this computer cannot do that */
+async function judgeKeys(
+  { folder, releases }: Session,
+  cluster: readonly Surveyed[],
+  { rotates, rekeys }: ApplyOptions,
+): Promise<Keys> {
+  if (rekeys) return 'rekey'
+  const { settings, exposedBy } = folder
+  const isAsked = losesKeys(cluster, settings) || (rotates && builderOf(settings) !== undefined)
+  if (!isAsked && exposedBy === undefined) return 'keep'
+  const lack = await releases.lackOf('root')
+  if (lack === undefined) return 'rotate'
+  if (!isAsked) return 'wait'
+  throw new UserError(lack.message, `${lack.hint}, which also does all that this command would`)
 }
 
 function awayLines(cluster: readonly Surveyed[]): string[] {
@@ -75,8 +118,11 @@ function awayLines(cluster: readonly Surveyed[]): string[] {
   )
 }
 
-function lacksBuilder(cluster: readonly Surveyed[], settings: Settings): boolean {
-  return answering(cluster).some(({ machine, seen }) => machine.name === builderOf(settings) && !seen.order)
+/** `signs` tells whether a builder needs keys, or the update server's releases need new signatures. */
+function signs({ folder: { settings, chain } }: Session, cluster: readonly Surveyed[]): boolean {
+  const builder = answering(cluster).find(({ machine }) => machine.name === builderOf(settings))?.seen
+  if (builder !== undefined && (builder.order?.root ?? 0) < chain) return true
+  return rootless(cluster, chain).some(({ machine }) => machine.name === settings.updateServer)
 }
 
 function isRecorded({ folder, by }: Session, cluster: readonly Surveyed[]): boolean {
@@ -91,7 +137,7 @@ async function change(
   session: Session,
   before: readonly Surveyed[],
   options: ApplyOptions,
-  replacesKeys: boolean,
+  keys: Keys,
 ): Promise<void> {
   const { folder } = session
   // A colleague's command may have ended while this one waited for the lock.
@@ -99,11 +145,12 @@ async function change(
     session,
     answering(before).map(({ machine }) => machine),
   )
-  needDescent(session, cluster, options.overrules)
+  needDescent(session, cluster, options.overrules, options.rekeys)
   // The command would end well, though such a machine had kept a login that the plan revokes.
   refuse(awayLines(cluster))
   // This comes before the record, which is how a command that is typed again knows who has had the keys.
-  if (replacesKeys) await replaceKeys(session, cluster, folder.settings)
+  if (keys === 'rotate') await replaceKeys(session, cluster, folder.settings)
+  if (keys === 'rekey') await makeKeys(session, cluster)
   // Each machine gets the record with its change: once a login is revoked anywhere, no older clone may be applied.
   const next = await announce(session, cluster)
   const server = updateServerOf(session)
@@ -117,13 +164,14 @@ async function change(
       )
   }
   await record(session, cluster)
+  await settleRoot(session, cluster)
   const speaker = speakerOf(cluster)
   if (speaker !== undefined) {
     const newcomers = answering(cluster).flatMap(({ machine, seen }) =>
       seen.secret === undefined ? machine : [],
     )
     await join(session, cluster, newcomers)
-    await settleBuilder(session, cluster)
+    if (keys !== 'wait') await settleBuilder(session, cluster)
   }
   if (options.rotates) {
     const shell = await session.reach.machine((speaker ?? answering(joined)[0]!).machine)

@@ -47,9 +47,18 @@ export function losesKeys(cluster: readonly Surveyed[], settings: Settings): boo
   return Boolean(former) && former !== builderOf(settings)
 }
 
-/** `builderLines` says what `settleBuilder` would do. @throws UserError if it could not */
-export async function builderLines(session: Session, cluster: readonly Surveyed[]): Promise<string[]> {
-  const { settings } = session.folder
+/**
+ * `builderLines` says what `settleBuilder` would do.
+ *
+ * @param rekeys the command makes a new root key first
+ * @throws UserError if it could not
+ */
+export async function builderLines(
+  session: Session,
+  cluster: readonly Surveyed[],
+  rekeys = false,
+): Promise<string[]> {
+  const { settings, chain } = session.folder
   const lines: string[] = []
   for (const { machine, seen } of answering(cluster)) {
     const { name } = machine
@@ -60,6 +69,9 @@ export async function builderLines(session: Session, cluster: readonly Surveyed[
         throw new UserError(whyNoBuilder(name), 'name another update-server, or "builder: here"')
       refuse(whyTooOld(session, cluster))
       lines.push(`${name} builds the updates every night, and gets the keys that sign them.`)
+    } else if (rekeys || seen.order.root < chain) {
+      lines.push(`${name} gets the new signing keys, and makes its next release with them.`)
+      lines.push(await orlopLine(session, cluster))
     } else {
       await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
       const { differs } = await compare(session, machine, seen.order, work.path)
@@ -118,17 +130,21 @@ export async function replaceKeys(
   cluster: readonly Surveyed[],
   settings: Settings,
 ): Promise<void> {
-  const { releases, reach } = session
+  const { folder, releases, reach } = session
   refuse(whyNoNewBuilder(session, cluster, settings))
-  for (const { machine, seen } of answering(cluster)) {
-    if (seen.order === undefined) continue
+  const server = updateServerOf(session)
+  // After a builder was removed without the root key, the update server is no builder yet, and must tell the machines.
+  const holders = answering(cluster).filter(
+    ({ machine, seen }) => seen.order !== undefined || (machine === server && folder.exposedBy !== undefined),
+  )
+  for (const { machine } of holders) {
     await (await reach.machine(machine)).run(STOP)
     await pull(session, machine)
   }
   await releases.rotate()
   session.progress.note(`The signing keys are replaced. Back ${releases.keys} up again.`)
-  const server = answering(cluster).find(({ machine }) => machine === updateServerOf(session))
-  if (server?.seen.order !== undefined) await push(session, server.machine)
+  if (holders.some(({ machine }) => machine === server)) await push(session, server!)
+  await folder.setExposedBy(undefined)
   const speaker = speakerOf(cluster)
   if (builderOf(settings) === undefined && speaker !== undefined)
     await (await reach.machine(speaker.machine)).run(FORGET_REPORT)
@@ -176,11 +192,11 @@ async function equip(
 async function compare({ folder }: Session, machine: Machine, old: Order | undefined, work: string) {
   const { id, architecture, variant, extensions, window } = folder.settings
   const archives = await packFolder(work, folder.path)
-  const root = (await folder.trusted()).length
+  const root = await folder.rootVersion()
   if (root < (old?.root ?? 0))
     throw new UserError(
       `a colleague has replaced the keys, and ${folder.shown('keys/root')} lacks that`,
-      'pull it',
+      'pull it, or if it is lost, run `orlop cluster rekey`',
     )
   const fields = {
     format: 1 as const,
@@ -200,7 +216,8 @@ async function chooseOrlop(
   { run }: EquipWish,
   work: string,
 ): Promise<{ orlop: Order['orlop']; program?: Archives }> {
-  if (old !== undefined && run === undefined) return { orlop: old.orlop }
+  // An Orlop from before `rekey` would refuse a root document that the former one has not signed.
+  if (old !== undefined && run === undefined && old.root >= session.folder.chain) return { orlop: old.orlop }
   const own = await orlopHere(session)
   if (old !== undefined && isOlderOrlop(own, old.orlop)) {
     session.progress.note("The builder keeps its Orlop, which is newer than this computer's.")

@@ -3,7 +3,7 @@ import { mkdir, rename, rm, rmdir } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { namesIn, unlessAbsent } from '#lib/host/files.ts'
+import { namesIn, readIfThere, unlessAbsent } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { printable } from '#lib/printable.ts'
 import { readRoots } from '../../release/host/keyring.ts'
@@ -19,11 +19,13 @@ import {
   SETTINGS_FILE,
   type Settings,
 } from '../settings.ts'
+import { placeOf } from '../trust.ts'
 import type { Addition } from '../user-data.ts'
 
 export const LOGINS_FILE = 'authorized_keys'
 const HOSTS_FILE = 'known_hosts'
 const USER_DATA_FILE = 'user-data.yml'
+const EXPOSED_FILE = 'keys/exposed'
 /** Every machine keeps a copy, which each command reads. */
 const FOLDER_BYTES_MAX = 2 << 20
 /** Notes, hidden files and editors' backups. */
@@ -36,6 +38,10 @@ export class Folder {
   history: string[]
   /** It has no cluster.yml yet. */
   readonly isNew: boolean
+  /** The newest chain of root documents that it had when it was read. */
+  chain = 1
+  /** A builder that was removed without the root key, and whose signing keys are therefore still valid. */
+  exposedBy: string | undefined
   readonly #files: Map<string, string>
   /** Servers are worked on side by side, and their changes are written in order. */
   #writing: Promise<void> = Promise.resolve()
@@ -76,7 +82,11 @@ export class Folder {
       if (text.includes('\0')) throw new UserError(`${join(given, name)} is not a text file`)
       files.set(name, text)
     }
-    return new Folder(path, files, linesOf(await read(HISTORY_FILE)))
+    const folder = new Folder(path, files, linesOf(await read(HISTORY_FILE)))
+    folder.chain = await newestChain(join(folder.keys, 'root'))
+    const exposed = await read(EXPOSED_FILE)
+    folder.exposedBy = exposed === undefined ? undefined : printable(exposed.trim())
+    return folder
   }
 
   get files(): Files {
@@ -107,6 +117,11 @@ export class Folder {
     return (await readRoots(join(this.keys, 'root'))).map(({ bytes }) =>
       createHash('sha256').update(bytes).digest('hex'),
     )
+  }
+
+  /** Returns the version of the newest root document; 0 without one. */
+  async rootVersion(): Promise<number> {
+    return (await readRoots(join(this.keys, 'root'))).at(-1)?.root.version ?? 0
   }
 
   additionsFor(machine: string): Addition[] {
@@ -167,6 +182,20 @@ export class Folder {
     if ((await namesIn(folder)).length === 0) await rmdir(folder)
   }
 
+  /** Takes a machine out. @param settings are those without it */
+  async forget(machine: string, settings: Settings): Promise<void> {
+    await this.setNetwork(machine, {})
+    await this.setSettings(settings)
+    await this.setHostKey(machine, undefined)
+  }
+
+  async setExposedBy(machine: string | undefined): Promise<void> {
+    this.exposedBy = machine
+    if (machine === undefined) return await rm(join(this.path, EXPOSED_FILE), { force: true })
+    await mkdir(this.keys, { recursive: true })
+    await replaceFile(join(this.path, EXPOSED_FILE), `${machine}\n`)
+  }
+
   async setHistory(history: string[]): Promise<void> {
     if (history.join() === this.history.join()) return
     this.history = history
@@ -182,6 +211,13 @@ export class Folder {
     })
     return this.#writing
   }
+}
+
+/** `newestChain` skips damaged documents, which must not keep a command such as `ssh` from working. */
+async function newestChain(folder: string): Promise<number> {
+  const names = (await namesIn(folder)).filter(name => /^\d+\.json$/.test(name))
+  const texts = await Promise.all(names.map(name => readIfThere(join(folder, name))))
+  return Math.max(1, ...texts.map(text => placeOf(`${text}`).chain))
 }
 
 /** `machineFiles` lists machines/. A file that would have no effect is refused, since its author expects one. */

@@ -7,6 +7,7 @@ import { counted, planLines } from '../plan-lines.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { commonVersion } from '../versions.ts'
 import { BUILDER_NEEDS, type Builder, builderHere, builderOn, whyNotHere } from './builders.ts'
+import { whyNoStart } from './end.ts'
 import { settleBuilder } from './equip.ts'
 import type { Found } from './look.ts'
 import { needDescent, record, survey, withLock } from './machines.ts'
@@ -40,6 +41,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
   const { folder, print } = session
   const prepared = await prepare(session, options, async (servers, cluster) => [
     ...whyNoRelease(session, servers, cluster),
+    ...(await whyNoStart(session, servers, cluster)),
     ...(await options.refusals()),
   ])
   const { targets, settings, logins, cluster } = prepared

@@ -10,12 +10,15 @@ import { recordScript } from '../scripts/apply.ts'
 import { lockIdOf, lockScript, SILENCE_S_MAX } from '../scripts/members.ts'
 import { decodeSettings, installed, type Machine, SETTINGS_FILE } from '../settings.ts'
 import { answering, lastRecord, readSurvey, SURVEY, type Surveyed, speakerOf } from '../survey.ts'
-import { type Session, shown, sideBySide } from './session.ts'
+import type { Folder } from './folder.ts'
+import { refuse, type Session, shown, sideBySide } from './session.ts'
 import { Unreachable } from './shell.ts'
 
 /** sshd on a jump host drops some logins while ten are under way. */
 export const LOGINS_AT_ONCE_MAX = 8
 export const NO_MAJORITY = 'etcd has no majority; see docs/production.md, "When the majority is lost"'
+/** The trouble of a machine that answers, and has been reset or given to another cluster. */
+export const NOT_OURS = 'it is no longer a machine of this cluster'
 const HEARTBEAT_MS = (SILENCE_S_MAX * 1000) / 6
 
 /** `survey` asks machines how they are, in one round. One that does not answer is not an error. */
@@ -30,7 +33,7 @@ export async function survey(
     try {
       const seen = readSurvey(await shell.run(scriptFor(machine)))
       const isOwn = seen.identity?.id === session.folder.settings.id && seen.identity.name === machine.name
-      return isOwn ? { machine, seen } : { machine, trouble: 'it is no longer a machine of this cluster' }
+      return isOwn ? { machine, seen } : { machine, trouble: NOT_OURS }
     } catch (error) {
       if (!(error instanceof Unreachable)) throw error
       await shell.hangUp()
@@ -59,12 +62,26 @@ export function needAnswer(cluster: readonly Surveyed[]): void {
     throw new UserError(`no machine answers; ${first.machine.name}: ${first.trouble}`)
 }
 
+/** `whyOldChain` returns the reason against a folder from before `rekey`. Machines refuse what its keys sign. */
+export function whyOldChain(folder: Folder, cluster: readonly Surveyed[]): string | undefined {
+  if (!cluster.some(({ seen }) => (seen?.trust?.chain ?? 1) > folder.chain)) return undefined
+  return `the cluster has a new root key, and ${folder.shown('keys/root')} lacks it; pull that change, or if it is lost, run \`orlop cluster rekey\``
+}
+
 /**
  * `needDescent` refuses a folder that has not seen the last change, or whose list of machines was edited by hand.
  *
+ * @param rekeys the command makes a new root key, so the folder need not know the present one
  * @throws UserError with the difference
  */
-export function needDescent({ folder }: Session, cluster: readonly Surveyed[], overrules = false): void {
+export function needDescent(
+  { folder }: Session,
+  cluster: readonly Surveyed[],
+  overrules = false,
+  rekeys = false,
+): void {
+  const outdated = rekeys ? undefined : whyOldChain(folder, cluster)
+  if (outdated !== undefined) refuse([outdated])
   // etcd would take such a machine for another one.
   const moved = answering(cluster).find(
     ({ machine, seen }) => (seen.address ?? machine.address) !== machine.address,
@@ -90,7 +107,7 @@ export function needDescent({ folder }: Session, cluster: readonly Surveyed[], o
   }
   const when = printable(`${record.by} changed the cluster on ${`${record.at}`.slice(0, 10)}`)
   const lines = differences(record.files, folder.files).map(line => `\n  ${line}`)
-  const way = 'Pull that change, or undo it with `orlop cluster apply --overrule`'
+  const way = `Pull that change, or undo it with \`orlop cluster ${rekeys ? 'rekey' : 'apply'} --overrule\``
   throw new UserError(
     `${when}, and this folder has not seen that. ${way}. This folder differs by:${lines.join('')}`,
   )

@@ -145,7 +145,8 @@ function chooseServer(
   if (builder === 'here' || kept?.machineId !== undefined || planned.length === 0)
     return { updateServer: (kept ?? serving[0])?.name }
   const servers = planned.map(({ machine, facts }) => {
-    const diskBytes = (machine.disks[0]?.size ?? facts.freeBytes) - SYSTEM_BYTES
+    // A machine that was reset has its system already.
+    const diskBytes = machine.disks[0] ? machine.disks[0].size - SYSTEM_BYTES : facts.freeBytes
     return { name: machine.name, room: { memoryBytes: facts.memoryBytes, diskBytes } }
   })
   const best = servers.find(({ name, room }) => name === updateServer && canBuild(room)) ?? bestOf(servers)

@@ -4,10 +4,11 @@ import { dirname, join } from 'node:path'
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
+import { namesIn, readIfThere } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
+import type { RoleName } from '../../../update-engine/release/root.ts'
 import { compareVersions, VERSION } from '../../../update-engine/release/version.ts'
 import { sweep } from '../../fs/host/output.ts'
 import type { Contents } from '../../refresh/compare.ts'
@@ -27,13 +28,13 @@ import type { Settings } from '../settings.ts'
 import { nextVersion } from '../versions.ts'
 import type { Builder } from './builders.ts'
 import type { Folder } from './folder.ts'
+import { adoptFormerRoots, lackOf, makeRootKey, openRoles, ROOT_DAYS } from './keyring.ts'
 
 export const CHANNEL = 'stable'
 const PARTS_PREFIX = '.parts-'
 /** It has the version of a release that is not offered yet. */
 const DRAFT_FILE = '.draft'
 const CHANGES_KEPT = 16
-const ROOT_DAYS = 3650
 /** It has the hash of the release's system. */
 const SYSTEM_FILE = 'system'
 
@@ -99,9 +100,7 @@ export class Releases {
 
   /** Opens the private keys, so that nobody is asked for a passphrase after minutes of work. @throws UserError */
   async unlock(): Promise<Publisher> {
-    const keyring = await this.#keyring()
-    for (const role of ['release', 'channel'] as const)
-      await keyring.signers(keyring.root.roles[role], `a ${role}`, this.#passphrases)
+    const keyring = await this.#open('release', 'channel')
     return { out: this.path, arch: this.arch, keyring, passphrases: this.#passphrases }
   }
 
@@ -256,8 +255,24 @@ export class Releases {
 
   /** Opens the root key, so that a command which will need it refuses before it changes anything. */
   async needRootKey(): Promise<void> {
-    const keyring = await this.#keyring()
-    await keyring.signers(keyring.root.roles.root, 'a new list of keys', this.#passphrases)
+    await this.#open('root')
+  }
+
+  /** Returns the error for keys that this computer lacks, if any. It asks and changes nothing. */
+  lackOf(...roles: RoleName[]): Promise<UserError | undefined> {
+    return lackOf(this.#places, roles)
+  }
+
+  /** Makes all keys anew, without the old root key. @param versions of the root documents that machines have */
+  async rekey(versions: readonly number[]): Promise<void> {
+    await makeRootKey(this.#places, versions, this.#passphrases)
+    await this.resign()
+  }
+
+  /** Is `renew` for releases and a channel that keys of a former chain have signed. */
+  async resign(): Promise<void> {
+    await adoptFormerRoots(this.#places)
+    await this.renew()
   }
 
   /** Returns the keys that sign releases and the channel, as files without a passphrase. */
@@ -288,14 +303,13 @@ export class Releases {
     await rm(join(this.path, DRAFT_FILE), { force: true })
   }
 
-  async #keyring(): Promise<Keyring> {
+  get #places() {
+    return { shared: this.#folder.keys, own: this.keys, releases: this.path }
+  }
+
+  async #open(...roles: RoleName[]): Promise<Keyring> {
     await this.ensureKeys()
-    if (!(await isThere(join(this.keys, 'private'))))
-      throw new UserError(
-        `this computer lacks the cluster's signing keys`,
-        `copy ${this.keys} from the one that made it`,
-      )
-    return (await Keyring.read(this.#folder.keys, [this.keys]))!
+    return await openRoles(this.#places, roles, this.#passphrases)
   }
 
   #systemOf(version: string): Promise<string> {

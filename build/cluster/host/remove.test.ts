@@ -1,7 +1,5 @@
 // `orlop cluster remove` resets a machine, so each of its guards is tried through the command line.
 
-import { rmSync } from 'node:fs'
-import { join } from 'node:path'
 import t from 'tap'
 import { changesIn, dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts'
 import { erasing, failing, Rig } from '../../../test/lib/servers/rig.ts'
@@ -106,16 +104,13 @@ t.test('what changes while it waits for the lock is not removed', async t => {
   await refuses(t, rig, 'remove core-03 --dry-run', /has not seen that/)
 })
 
-t.test('it keeps the majority, and the last machine', async t => {
+t.test('it keeps the majority', async t => {
   const rig = three.copy()
   rig.world.at(2).isDead = true
   await refuses(t, rig, 'remove core-03 --yes --lose-data', /the etcd of core-02 does not answer/)
   rig.world.at(3).isDead = true
   await refuses(t, rig, 'remove core-03 --yes --lose-data', /no majority/)
   await refuses(t, rig, 'remove core-01 --yes --lose-data', /no machine answers/)
-  const small = three.copy()
-  for (const name of ['core-03', 'core-02']) await small.must(`remove ${name} --yes`)
-  await refuses(t, small, 'remove core-01 --yes --lose-data', /is the last machine/)
 })
 
 t.test("a server at the machine's address that is another one is never reset", async t => {
@@ -135,17 +130,11 @@ t.test("a server at the machine's address that is another one is never reset", a
   }
 })
 
-t.test(
-  'a builder goes only with the root key at hand, and a folder that its successor can build',
-  async t => {
-    const rig = three.copy()
-    rig.edit('cluster.yml', 'ingress', 'ingres')
-    await refuses(t, rig, 'remove core-01 --yes', /there is no extension 'ingres'/)
-    const keyless = three.copy()
-    rmSync(join(keyless.top, 'keys/development/private/root-1.key'))
-    await refuses(t, keyless, 'remove core-01 --yes', /has to be signed by/)
-  },
-)
+t.test('a builder goes only with a folder that its successor can build', async t => {
+  const rig = three.copy()
+  rig.edit('cluster.yml', 'ingress', 'ingres')
+  await refuses(t, rig, 'remove core-01 --yes', /there is no extension 'ingres'/)
+})
 
 t.test('a server that was never installed leaves the folder only when the user agrees', async t => {
   const rig = three.copy()

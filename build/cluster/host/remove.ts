@@ -1,18 +1,21 @@
-import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { membersWanted } from '../etcd.ts'
 import { bestOf } from '../order.ts'
-import { jsonOf, type Script } from '../script.ts'
-import { APPS, drainScript, resetScript, STOP_WORK, shutOutScript } from '../scripts/members.ts'
+import type { Script } from '../script.ts'
+import { FORGET_REPORT } from '../scripts/builder.ts'
+import { drainScript, resetScript, STOP_WORK, shutOutScript } from '../scripts/members.ts'
 import { requestScript } from '../scripts/updates.ts'
 import { builderOf, type Machine, publicAddress, type Settings } from '../settings.ts'
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
+import { endCluster } from './end.ts'
 import { replaceKeys, settleBuilder, whyNoNewBuilder } from './equip.ts'
+import { listApps, pointsLine, whyHome } from './homes.ts'
 import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
 import { settleMembers, stepFor } from './members.ts'
+import { exposedLine } from './rekey.ts'
 import { stock } from './serve.ts'
 import { confirm, confirmAtTerminal, refuse, type Session, shown } from './session.ts'
 import { Unreachable } from './shell.ts'
@@ -59,23 +62,35 @@ export async function remove(session: Session, name: string, options: RemoveOpti
     print(`${name} was never installed, so only the folder changes.`)
     if (options.isDryRun) return
     await confirmAtTerminal(session, options.isSure)
-    return await forget(session, machine, settings)
+    return await folder.forget(name, settings)
   }
-  if (staying.length === 0)
-    throw new UserError(
-      `${name} is the last machine`,
-      'to end the cluster, cancel its server at the provider',
-    )
+  if (staying.length === 0) return await endCluster(session, cluster[0]!, settings, options)
+  await removeAmong(session, cluster, machine, settings, options)
+}
+
+/** `removeAmong` takes an installed machine out of a cluster that goes on. @param settings are those without it */
+async function removeAmong(
+  session: Session,
+  cluster: readonly Surveyed[],
+  machine: Machine,
+  settings: Settings,
+  options: RemoveOptions,
+): Promise<void> {
+  const { folder, releases, print } = session
+  const { name } = machine
+  const staying = cluster.filter(one => one.machine !== machine)
   needAnswer(staying)
   const speaker = speakerOf(staying)
   if (speaker === undefined) return refuse([NO_MAJORITY])
   const step = stepFor(session, cluster, name)
   const moves = settings.updateServer !== folder.settings.updateServer
+  const isBuilder = builderOf(folder.settings) === name
+  const lack = isBuilder ? await releases.lackOf('root') : undefined
   const listing = await listApps(session, speaker.machine, options)
   refuse([
     ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),
     ...(options.losesData ? [] : whyHome(listing, machine, speaker.machine)),
-    ...(moves ? whyNoNewBuilder(session, cluster, settings) : []),
+    ...(moves && lack === undefined ? whyNoNewBuilder(session, cluster, settings) : []),
     ...(moves ? await mistakesIn(folder, settings, folder.logins) : []),
   ])
   const answers = answering(cluster).some(one => one.machine === machine)
@@ -88,14 +103,16 @@ export async function remove(session: Session, name: string, options: RemoveOpti
     `etcd then has ${membersWanted(staying.length) > 1 ? 'three members' : 'one member, and no failover'}. The mesh gets a new secret.`,
   )
   for (const line of pointsLine(listing, machine)) print(line)
-  if (moves) print(moveLine(folder.settings, settings))
+  if (moves) print(moveLine(folder.settings, settings, lack !== undefined))
+  const exposed = exposedLine(folder.exposedBy ?? name)
+  if (lack !== undefined) print(`THIS COMPUTER LACKS THE ROOT KEY, so ${exposed}.`)
   for (const line of moves ? pendingLines(pendingOf(folder, staying, undefined, settings)) : []) print(line)
   print(
     `Delete the DNS records for ${publicAddress(machine)}${answers ? ' first, or visitors are sent there' : ''}.`,
   )
   if (options.isDryRun) return
   if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
-  if (builderOf(folder.settings) === name) await session.releases.needRootKey()
+  if (isBuilder && lack === undefined) await releases.needRootKey()
   const work = async () => {
     // The question and the lock may have taken long. What has changed meanwhile was not in the plan.
     const now = await survey(session)
@@ -106,24 +123,31 @@ export async function remove(session: Session, name: string, options: RemoveOpti
     }
     if (!options.losesData)
       refuse(whyHome(await listApps(session, speaker.machine, options), machine, speaker.machine))
-    await takeOut(session, now, machine, settings, speaker.machine)
+    if (lack !== undefined) await leaveKeys(session, machine, settings, speaker.machine)
+    else if (isBuilder) await replaceKeys(session, now, settings)
+    const rest = await takeOut(session, now, machine, settings, speaker.machine)
+    if (isBuilder && lack === undefined)
+      await settleBuilder(session, rest, { isQuick: now.some(({ seen }) => seen?.order?.isQuick) })
   }
   await withLock(session, cluster, work, machine)
   print(`${name} is removed. Commit ${folder.shown('')} to git.`)
+  if (lack !== undefined) print(`Note that ${exposed}.`)
 }
 
-async function listApps(
-  { reach }: Session,
+/** `leaveKeys` notes in the folder that a builder's keys are still to be revoked, by whoever has the root key. */
+async function leaveKeys(
+  { folder, reach }: Session,
+  builder: Machine,
+  settings: Settings,
   other: Machine,
-  { losesData }: RemoveOptions,
-): Promise<Partial<AppsBody>> {
-  const shell = await reach.machine(other)
-  return (
-    jsonOf<AppsBody>(await shell.run(APPS).catch(error => (losesData ? '' : Promise.reject(error)))) ?? {}
-  )
+): Promise<void> {
+  await folder.setExposedBy(folder.exposedBy ?? builder.name)
+  if (builderOf(settings) === undefined) await (await reach.machine(other)).run(FORGET_REPORT)
 }
 
-function moveLine(before: Settings, { builder, updateServer }: Settings): string {
+function moveLine(before: Settings, { builder, updateServer }: Settings, lacksKey: boolean): string {
+  if (builder === 'cluster' && lacksKey)
+    return `${updateServer} then serves the updates, and builds them once it has keys.`
   if (builder === 'cluster') return `${updateServer} then builds and serves the updates, with new keys.`
   const serves = `${updateServer} then serves the updates. A roll-out that is under way ends; \`orlop cluster update\` starts it again.`
   if (before.builder === 'here') return serves
@@ -150,57 +174,14 @@ function settingsWithout(
   return { ...rest, builder, machines, ...(next && { updateServer: next }) }
 }
 
-function whyHome(
-  { apps, unreadable = [], backups }: Partial<AppsBody>,
-  machine: Machine,
-  other: Machine,
-): string[] {
-  if (apps === undefined || unreadable.length > 0)
-    return [
-      `cannot tell which apps have data on ${machine.name}; see \`orlop cluster fleetctl apps\`, or add --lose-data`,
-    ]
-  return apps
-    .filter(({ home }) => home?.id === machine.machineId)
-    .map(app => {
-      const hasPoint =
-        backups?.apps.some(({ name, last }) => name === app.name && last !== undefined) === true
-      const steps = stepsOff(app, other.name, hasPoint).map(step => `\n    orlop cluster fleetctl ${step}`)
-      return `${machine.name} has the data of ${printable(app.name)}. Add --lose-data, or move it:${steps.join('')}\n `
-    })
-}
-
-/** `stepsOff` returns the commands that give an app another home. Only a deployed one can be moved. */
-function stepsOff({ name, home, phase }: AppBody, other: string, hasPoint: boolean): string[] {
-  const app = printable(name)
-  const deploy = `deploy -p ${app} --home ${other}`
-  if (!home!.isUp) return [hasPoint ? `restore ${app}` : `${deploy} --restore BACKUP.tar FILE`]
-  if (hasPoint && phase !== 'removed') return [`move ${app} ${other}`]
-  return [
-    `stop ${app}`,
-    `export ${app} > ${app}.tar`,
-    `undeploy ${app}`,
-    `${deploy} --restore ${app}.tar FILE`,
-  ]
-}
-
-function pointsLine({ backups }: Partial<AppsBody>, { name, machineId }: Machine): string[] {
-  const apps = (backups?.apps ?? []).filter(({ on, home }) => on?.id === machineId && home?.id !== machineId)
-  if (apps.length === 0) return []
-  const names = printable(apps.map(app => app.name).join(', '))
-  const fate = backups!.offsite === undefined ? 'THEY ARE LOST' : 'Those off-site stay'
-  return [
-    `${name} has the backups of ${names}. ${fate}; \`orlop cluster fleetctl backups --on MACHINE\` moves them first.`,
-  ]
-}
-
-/** Each step may be repeated. The folder changes last, so that the command can be typed again. */
+/** Each step may be repeated. The folder changes last, so that the command can be typed again. It returns the other machines. */
 async function takeOut(
   session: Session,
   cluster: readonly Surveyed[],
   machine: Machine,
   settings: Settings,
   other: Machine,
-): Promise<void> {
+): Promise<Surveyed[]> {
   const { folder, reach, progress } = session
   const { name } = machine
   const answers = answering(cluster).some(one => one.machine === machine)
@@ -215,8 +196,6 @@ async function takeOut(
       if (!(error instanceof UserError) || error instanceof Unreachable) throw error
       progress.note(`${describeFailure(error)}. ${advice}`)
     })
-  const wasBuilder = builderOf(folder.settings) === name
-  if (wasBuilder) await replaceKeys(session, cluster, settings)
   if (server.name !== folder.settings.updateServer) {
     await stock(session, cluster, server)
     for (const pending of pendingOf(
@@ -245,10 +224,10 @@ async function takeOut(
       'Erase its disk at the provider.',
     )
   }
-  await forget(session, machine, settings)
+  await folder.forget(name, settings)
   const rest = settled.filter(one => one.machine !== machine)
   await record(session, rest)
-  if (!isServing) return
+  if (!isServing) return rest
   await prepareUpdateServer(
     session,
     cluster.filter(one => one.machine !== machine),
@@ -256,12 +235,5 @@ async function takeOut(
   await (await reach.machine(server)).run(
     requestScript(`forgetting ${name}`, server, 'DELETE', `machines/${machine.machineId}`),
   )
-  if (wasBuilder)
-    await settleBuilder(session, rest, { isQuick: cluster.some(({ seen }) => seen?.order?.isQuick) })
-}
-
-async function forget({ folder }: Session, { name }: Machine, settings: Settings): Promise<void> {
-  await folder.setNetwork(name, {})
-  await folder.setSettings(settings)
-  await folder.setHostKey(name, undefined)
+  return rest
 }

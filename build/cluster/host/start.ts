@@ -12,6 +12,7 @@ import { updateUrl } from '../user-data.ts'
 import { configure, pendingOf } from './configure.ts'
 import { NO_MAJORITY, survey } from './machines.ts'
 import { settleMembers } from './members.ts'
+import { settleRoot } from './rekey.ts'
 import { stock, updateServerOf } from './serve.ts'
 import { type Look, type Session, shown, sideBySide, until, watchProgress } from './session.ts'
 
@@ -25,6 +26,11 @@ export async function found(session: Session): Promise<Surveyed[]> {
   const server = updateServerOf(session)
   if (server !== undefined && answering(cluster).some(({ machine }) => machine.name === server.name))
     await stock(session, cluster, server)
+  // A new machine may come from an image that is older than the root key. Running ones are left to `apply`.
+  await settleRoot(
+    session,
+    cluster.filter(({ seen }) => seen?.secret === undefined || folder.history.length === 0),
+  )
   if (isUnfounded(cluster, folder.history)) {
     const first = server ?? cluster[0]!.machine
     const settings = etcdSettings('founder', first, [first], folder.settings.id)

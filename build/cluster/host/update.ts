@@ -19,6 +19,7 @@ import { firstSurvey, needAnswer, needDescent, survey, withLock } from './machin
 import { pull, push } from './mirror.ts'
 import { recordOrlop } from './orlop.ts'
 import { buildMistakes } from './recipes.ts'
+import { exposedLine, rootless } from './rekey.ts'
 import { CHANNEL } from './releases.ts'
 import { updateServerOf } from './serve.ts'
 import { confirmAtTerminal, type Look, refuse, type Session, shown, until, watchProgress } from './session.ts'
@@ -60,6 +61,10 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   const isHere = folder.settings.builder === 'here'
   if (losesKeys(cluster, folder.settings))
     throw new UserError('cluster.yml has removed or moved the builder', 'run `orlop cluster apply` first')
+  const [lacking] = rootless(cluster, folder.chain)
+  if (lacking !== undefined)
+    throw new UserError(`${lacking.machine.name} lacks the new root key`, 'run `orlop cluster apply` first')
+  if (folder.exposedBy !== undefined && !options.goesBack) refuse([exposedLine(folder.exposedBy)])
   if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
   // A roll-back builds nothing, and must not wait for a mended folder.
   if (!options.goesBack) refuse(await buildMistakes(folder, folder.settings))

@@ -19,5 +19,9 @@ export const UNDO_FOLDER = `${STATE_FOLDER}/undo`
 export const UNFINISHED_FILE = `${STATE_FOLDER}/unfinished`
 /** The command that holds the reboot lock through a machine has a flock on this file, which names its user. */
 export const COMMAND_FILE = '/run/orlop-cluster.lock'
+/** The update agent trusts the higher of the root document that it has stored, and that of the image. */
+export const AGENT_FOLDER = '/var/lib/update_engine'
+export const STORED_ROOT = `${AGENT_FOLDER}/root.json`
+export const IMAGE_ROOT = '/usr/share/orlop/root.json'
 export const BUILDER_FOLDER = '/var/lib/orlop-builder'
 export const RELEASES_FOLDER = '/var/lib/update-server/releases'

@@ -21,7 +21,7 @@ import {
   settingsScript,
   shutOutScript,
 } from './members.ts'
-import { prepareScript, RESTART_WITH_LOCK, TAKE_UPDATE } from './updates.ts'
+import { prepareScript, RESTART_WITH_LOCK, TAKE_UPDATE, trustScript } from './updates.ts'
 
 t.test('the scripts that can destroy something are the expected ones', async t => {
   const machine = { name: 'core-02', address: '203.0.113.2', machineId: 'MACHINE' }
@@ -57,6 +57,7 @@ t.test('the scripts that can destroy something are the expected ones', async t =
       DISMISS,
       RUN,
       prepareScript(machine),
+      trustScript('ROOT'),
       TAKE_UPDATE,
       RESTART_WITH_LOCK,
     ],

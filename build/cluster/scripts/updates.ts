@@ -1,9 +1,9 @@
 // Scripts for the machine that serves the updates, and for those that take them.
 
-import { type Code, type Script, script, sh } from '../script.ts'
+import { type Code, putFile, type Script, script, sh } from '../script.ts'
 import type { Machine } from '../settings.ts'
 import { UPDATE_PORT } from '../user-data.ts'
-import { STATE_FOLDER, TOKEN_FILE } from './places.ts'
+import { AGENT_FOLDER, STATE_FOLDER, STORED_ROOT, TOKEN_FILE } from './places.ts'
 
 /** One machine takes a release first, and the others half an hour after it is healthy. */
 const STAGES = [
@@ -44,6 +44,19 @@ touch ${`${STATE_FOLDER}/prepared`}`,
 /** `requestScript` prints the answer to one request. */
 export function requestScript(name: string, ...call: Parameters<typeof request>): Script {
   return script(name, request(...call))
+}
+
+/**
+ * `trustScript` has a machine trust a root document, in both slots. What the former channel key has revoked is forgotten,
+ * as when the agent follows a new root by itself.
+ */
+export function trustScript(envelope: string): Script {
+  return script(
+    'storing the root key',
+    sh`install -d -m 700 ${AGENT_FOLDER}
+rm -f ${AGENT_FOLDER}/channel-*.json ${AGENT_FOLDER}/revoked
+${putFile(STORED_ROOT, envelope)}`,
+  )
 }
 
 /** It runs as the timer's check does, so the stages of a roll-out count. An agent that is busy needs no other check. */

@@ -13,6 +13,7 @@ import { archOf, type Lock } from '../../deb/lock.ts'
 import { composeDisk } from '../../disk/host/disk.ts'
 import { fileBlob } from '../../fs/host/blob.ts'
 import { readInputs } from '../../host/inputs.ts'
+import { storeRoot } from '../../release/host/bring.ts'
 import { readRelease } from '../../release/host/chunks.ts'
 import { deliver } from '../../release/host/deliver.ts'
 import { type Publisher, publishChannels } from '../../release/host/publish.ts'
@@ -38,6 +39,9 @@ interface Context {
   progress: Progress
   signal?: AbortSignal | undefined
 }
+
+/** `source` has the two releases, and `running` is the root hash of the former one. */
+type Stage = { source: string; running: string } & Pick<Publisher, 'keyring'>
 
 /** The machine's 1 GiB, and QEMU's own. */
 const MEMORY_BYTES_MIN = 1.5 * 2 ** 30
@@ -80,7 +84,7 @@ export async function rehearse(publisher: Publisher, cast: Cast, context: Contex
     )
     using _ = onAbort(signal, () => void machine.kill())
     const task = progress.begin(`Rehearsing the update from ${cast.former} to ${cast.next}`)
-    const verdict = await play(machine, { source, running, ...cast }, context).catch(async error => {
+    const verdict = await play(machine, { source, running, keyring, ...cast }, context).catch(async error => {
       signal?.throwIfAborted()
       throw new UserError(`the rehearsal was cut off: ${firstLine(error)}`, undefined, { cause: error })
     })
@@ -101,7 +105,7 @@ export async function needRehearsal(publisher: Publisher, cast: Cast, context: C
 
 async function play(
   machine: Machine,
-  { source, running, former, next, lock }: Cast & { source: string; running: string },
+  { source, running, keyring, former, next, lock }: Cast & Stage,
   context: Context,
 ): Promise<Rehearsal> {
   const beganAt = performance.now()
@@ -118,6 +122,8 @@ async function play(
       throw new UserError((stderr.trim() || stdout.trim()).split('\n').at(-1) || `status ${code}`)
   }
   const update = () => run(`sudo update_engine_client -update -from=${PLACE} -target=${next}`)
+  // The former release may be from before `orlop cluster rekey`, which has stored its root on the real machines too.
+  if (keyring.text.first !== undefined) await storeRoot(machine.ssh, keyring.newest.bytes)
   await deliver({ source, version: next, arch: archOf(lock), place: PLACE, running }, machine.ssh, context)
   const steps: [failure: string, step: () => Promise<void>][] = [
     ['is not installed', update],

@@ -38,10 +38,16 @@ export async function bringAgent(
   const agent = join(place, AGENT)
   const task = progress.begin('Copying update_engine, which this machine lacks')
   await ssh.copyIn(binary.path, agent, { silenceMs: SILENCE_MS_MAX })
-  const trusted = Buffer.from(keyring.newest.bytes).toString('base64')
-  await ssh.output(
-    `chmod 755 ${shellQuote(agent)} && sudo install -d -m 700 /var/lib/update_engine && echo ${trusted} | base64 -d | sudo tee ${TRUSTED} >/dev/null`,
-  )
+  await ssh.output(`chmod 755 ${shellQuote(agent)}`)
+  await storeRoot(ssh, keyring.newest.bytes)
   task.end(`${(binary.size / 1e6).toFixed(1)} MB`)
   return agent
+}
+
+/** `storeRoot` has a machine trust a root document, unless that of its image has a higher version. */
+export async function storeRoot(ssh: Pick<Ssh, 'output'>, envelope: Uint8Array): Promise<void> {
+  const text = Buffer.from(envelope).toString('base64')
+  await ssh.output(
+    `sudo install -d -m 700 /var/lib/update_engine && echo ${text} | base64 -d | sudo tee ${TRUSTED} >/dev/null`,
+  )
 }

@@ -136,7 +136,7 @@ export async function checkRoots(out: string, keyring: Keyring): Promise<void> {
 }
 
 /** Puts the roots into the folder that it lacks, the oldest first. */
-export async function publishRoots(out: string, keyring: Keyring): Promise<void> {
+export async function publishRoots(out: string, keyring: Pick<Keyring, 'roots'>): Promise<void> {
   for (const { root, bytes } of keyring.roots) {
     const file = join(out, rootPath(root.version))
     if (!(await isThere(file))) await publish(file, bytes)

@@ -62,6 +62,29 @@ export async function beginKeys(
 }
 
 /**
+ * Makes three new keys, and a root that no former key signs. A machine follows it only when root has stored it there.
+ * The folder keeps all that it has.
+ *
+ * @param former the keys that it replaces, if anything is known of them
+ */
+export async function beginChain(
+  folder: string,
+  former: Keyring | undefined,
+  { version, days }: { version: number; days: number },
+  passphrases: Passphrases,
+): Promise<void> {
+  const isForDevelopment = former?.root.isForDevelopment === true
+  const passphrase = isForDevelopment ? undefined : await passphrases.choose('the keys')
+  const taken = Object.values(former?.text.keys ?? {}).flatMap(({ name }) => name ?? [])
+  const made = await generateKeys(folder, ROLE_NAMES, taken)
+  const named = made.map(key => key.named)
+  const text = firstRootText(named, { threshold: 1, expires: inDays(days), isForDevelopment })
+  await writeKeys(folder, made, passphrase)
+  const envelope = signEnvelope(rootDocument({ ...text, version, first: version }), [made[0]!.signer])
+  await writeRoot(folder, `${version}.json`, encodeEnvelope(envelope))
+}
+
+/**
  * Opens the keys in a folder. If there are none, it uses development keys, which it creates when missing.
  *
  * @param others folders with further private keys

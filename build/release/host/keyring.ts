@@ -13,6 +13,7 @@ import {
   type RootText,
 } from '../../../update-engine/release/root.ts'
 import { decodeKeyFile, type KeyFile } from '../keyfile.ts'
+import { chainOf } from '../roots.ts'
 import type { Signer } from '../signing.ts'
 import type { Passphrases } from './passphrase.ts'
 
@@ -131,7 +132,11 @@ export function textOf(envelope: Uint8Array): RootText {
   return JSON.parse(Buffer.from(decodeEnvelope(envelope, 'root').payload).toString('utf8')) as RootText
 }
 
-/** The roots in a folder, each of which must follow from the one before. @throws UserError naming the file */
+/**
+ * The roots in a folder. Each must follow from the one before, or say that it begins a new chain.
+ *
+ * @throws UserError naming the file
+ */
 export async function readRoots(folder: string): Promise<RootFile[]> {
   const numbers = (await namesIn(folder))
     .flatMap(name => /^([1-9]\d{0,8})\.json$/.exec(name)?.[1] ?? [])
@@ -142,7 +147,8 @@ export async function readRoots(folder: string): Promise<RootFile[]> {
     const file = join(folder, `${number}.json`)
     const bytes = await readFile(file)
     const before = roots.at(-1)
-    const root = before === undefined ? firstRoot(bytes, file) : nextRoot(before.root, bytes, file)
+    const isFirst = before === undefined || chainOf(bytes, file) === number
+    const root = isFirst ? firstRoot(bytes, file) : nextRoot(before.root, bytes, file)
     if (root.version !== number) throw new UserError(`${file} holds version ${root.version}`)
     roots.push({ root, bytes })
   }

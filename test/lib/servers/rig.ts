@@ -16,6 +16,7 @@ import type { Script } from '../../../build/cluster/script.ts'
 import { encodeSettings, newSettings } from '../../../build/cluster/settings.ts'
 import { root } from '../../../build/place.ts'
 import { openKeys } from '../../../build/release/host/keeper.ts'
+import { Keyring } from '../../../build/release/host/keyring.ts'
 import { Passphrases } from '../../../build/release/host/passphrase.ts'
 import { MadeUpDebian } from '../../refresh/debian.ts'
 import { FAST } from '../../refresh/year.ts'
@@ -27,7 +28,7 @@ import { World } from './world.ts'
 const NOW = Date.UTC(2026, 0, 1)
 /** Each step takes so long by the command's clock, so that a wait of an hour ends at once. */
 const STEP_MS = 60_000
-const SIGNING = ['unlock', 'needRootKey', 'offer', 'renew', 'rotate', 'plainKeys'] as const
+const SIGNING = ['unlock', 'needRootKey', 'offer', 'renew', 'rotate', 'rekey', 'resign', 'plainKeys'] as const
 /** The words of a script that say what it acts on. */
 const SUBJECTS: Record<string, RegExp> = {
   draining: /drain (\w+)/g,
@@ -63,7 +64,7 @@ let clockMs = 0
 export class Rig {
   readonly world: World
   readonly top: string
-  updates: Updates = { folders: {}, rollout: undefined }
+  updates: Updates = { folders: {}, builders: {}, rollout: undefined }
   debian = new MadeUpDebian(NOW)
 
   private constructor(top: string, world: World) {
@@ -188,7 +189,11 @@ export class Rig {
   #releases({ folder }: Session, step: (name: string) => Promise<unknown>): Releases {
     const places = { keys: join(this.top, 'keys/development'), path: join(this.top, 'releases') }
     const real = new Releases(folder, new Passphrases(undefined, undefined), silent, places)
-    const make = (_: unknown, wish: MakeWish) => real.make(this.debian.builder, wish)
+    const make = async (_: unknown, wish: MakeWish) => {
+      const version = await real.make(this.debian.builder, wish)
+      this.world.imageRoots[version] ??= `${(await Keyring.read(folder.keys))!.newest.bytes}`
+      return version
+    }
     return new Proxy(real, {
       get(_, name: keyof Releases) {
         const value = name === 'make' ? make : real[name]

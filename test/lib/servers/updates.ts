@@ -19,6 +19,8 @@ const ORDER = '/var/lib/orlop-builder/cluster/builder.json'
 export interface Updates {
   /** The release folder of each server, by its address. */
   folders: Record<string, Map<string, Uint8Array>>
+  /** The archives that each builder has got: the cluster's files, and its private keys. */
+  builders: Record<string, { cluster?: Uint8Array; keys?: Uint8Array }>
   rollout: Offer['rollout']
 }
 
@@ -45,6 +47,10 @@ export async function answerUpdates(
   updates.folders[server.address] ??= new Map()
   const files = updates.folders[server.address]!
   const paths = [...text.matchAll(PATH)].map(([, path]) => path!)
+  if (name === 'resetting') files.clear()
+  const archive = { 'sending cluster.tar': 'cluster', 'setting up the builder': 'keys' }[name]
+  if (archive !== undefined && input !== undefined)
+    updates.builders[server.address] = { ...updates.builders[server.address], [archive]: await buffer(input) }
   if (name.startsWith('sending ') && paths.length > 0) files.set(paths.at(-1)!, await buffer(input!))
   else if (name.startsWith('fetching ')) await output!(Buffer.from(files.get(paths[0]!)!))
   else if (name === 'deleting old releases') {

@@ -1,6 +1,7 @@
 // Simulated servers for `orlop cluster`. They know its scripts by name, keep the files that those write, and share an
 // etcd that refuses what would cost its majority.
 
+import { createHash } from 'node:crypto'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { silent } from '#lib/progress.ts'
@@ -75,13 +76,14 @@ class Server {
     Object.assign(this, { state, files, boots: this.boots + 1, secret: undefined, isEtcdRunning: false })
   }
 
-  look() {
+  look(imageRoot: string | undefined) {
     const bootId = `${this.address}-${this.boots}`
     const own = {
       systemId: 'orlop',
       version: this.version,
       slot: this.state === 'disk' ? 'orlop.slot=' : '',
       mounts: '',
+      trust: imageRoot && createHash('sha256').update(imageRoot).digest('hex'),
     }
     const orlop = { ...own, identity: this.files.get(IDENTITY), machineId: this.machineId }
     return debian(this.address, {
@@ -111,6 +113,8 @@ export class World {
   /** The number of the signing keys that are valid. */
   keys = 1
   hasReport = false
+  /** The root document in the image of each release. Only a `Rig` has real ones. */
+  imageRoots: Record<string, string> = {}
   #ids = 0
   #folder: string
 
@@ -152,6 +156,7 @@ export class World {
     const life = { isKilled: false }
     const folder = await Folder.read(join(this.#folder, name))
     folder.trusted = async () => Array(this.keys).fill('')
+    folder.rootVersion = async () => this.keys
     const nothing = async () => {}
     const shell = (name: string, destination: string, isCore: boolean) => ({
       run: (script: Script, options?: RunOptions) =>
@@ -166,6 +171,8 @@ export class World {
         path,
         make,
         ...{ offer: nothing, forget: nothing, unlock: nothing, needRootKey: nothing, dropDraft: nothing },
+        lackOf: nothing,
+        offered: async () => [VERSION],
         versions: async () => [VERSION],
         rotate: async () => void (life.isKilled || this.keys++),
         plainKeys: async () => ({ 'release.key': `key ${this.keys}` }),
@@ -231,7 +238,7 @@ export class World {
     }
     switch (name) {
       case 'look':
-        return printed(server.look())
+        return printed(server.look(this.imageRoots[server.version]))
       case 'loading the kernel':
         server.seed = new Map(
           [...files].map(([path, text]) => [path.replace(/^.*\/seed(\/etc)\.upper|^.*\/seed/, '$1'), text]),
@@ -257,8 +264,10 @@ export class World {
       case 'resetting':
         server.onDisk = undefined
         server.keys = undefined
+        this.members = this.members.filter(({ address }) => address !== server.address)
         return server.restart('disk')
       case 'survey':
+      case 'status':
         return printed(this.#survey(server))
       case 'listing the releases':
         return server.rounds.includes('sending stable.json') ? 'channel/amd64/stable.json 0 hash' : ''
@@ -332,6 +341,8 @@ export class World {
       record: server.files.get('/var/lib/orlop/cluster/applied.json'),
       unfinished: server.isUnfinished ? 'yes' : '',
       order: server.files.get(ORDER),
+      imageRoot: this.imageRoots[server.version],
+      storedRoot: server.files.get('/var/lib/update_engine/root.json'),
       room: `${server.memoryKib} kB\n70000000`,
       settings,
       etcd: server.isEtcdRunning ? 'active' : 'inactive',

@@ -2,10 +2,7 @@
 
 import t from 'tap'
 import { eventually, inOrder } from '../servers/lib/steps.ts'
-import { BUILDER_MIB, openScene, SYSTEM, URL } from './scene.ts'
-
-/** Only the dead builder knew of `--quick`, and an emulated machine compresses fully for twenty minutes. */
-const QUICKEN = `sudo sed -i 's/"isQuick":false/"isQuick":true/' /var/lib/orlop-builder/cluster/builder.json`
+import { BUILDER_MIB, openScene, QUICKEN, SYSTEM, URL } from './scene.ts'
 
 t.setTimeout(0)
 await t.test('on three servers', { timeout: 0 }, async t => {

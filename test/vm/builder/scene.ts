@@ -18,6 +18,8 @@ import { Schedule, scheduledUnits } from './schedule.ts'
 export const URL = 'http://site.test/'
 /** It prints the versions of the system and of its libssl. */
 export const SYSTEM = `. /etc/os-release; echo $VERSION_ID $(jq -r '.packages[] | select(.name == "libssl3t64") | .versionInfo' /usr/share/orlop/sbom.spdx.json)`
+/** Only the dead builder knew of `--quick`, and an emulated machine compresses fully for twenty minutes. */
+export const QUICKEN = `sudo sed -i 's/"isQuick":false/"isQuick":true/' /var/lib/orlop-builder/cluster/builder.json`
 /** A builder of this size does not rehearse, and need not swap. */
 export const BUILDER_MIB = 3072
 const TOPIC = 'cluster'

@@ -1,0 +1,68 @@
+// What apps lose when a machine is removed.
+
+import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
+import { printable } from '#lib/printable.ts'
+import { jsonOf } from '../script.ts'
+import { APPS } from '../scripts/members.ts'
+import type { Machine } from '../settings.ts'
+import type { Session } from './session.ts'
+
+/** `listApps` asks a machine. With `--lose-data` it need not answer. */
+export async function listApps(
+  { reach }: Session,
+  other: Machine,
+  { losesData }: { losesData: boolean },
+): Promise<Partial<AppsBody>> {
+  const shell = await reach.machine(other)
+  return (
+    jsonOf<AppsBody>(await shell.run(APPS).catch(error => (losesData ? '' : Promise.reject(error)))) ?? {}
+  )
+}
+
+/** `whyHome` names the apps whose data would go with a machine. @param other is absent for the last machine */
+export function whyHome(
+  { apps, unreadable = [], backups }: Partial<AppsBody>,
+  machine: Machine,
+  other: Machine | undefined,
+): string[] {
+  if (apps === undefined || unreadable.length > 0)
+    return [
+      `cannot tell which apps have data on ${machine.name}; see \`orlop cluster fleetctl apps\`, or add --lose-data`,
+    ]
+  return apps
+    .filter(({ home }) => home?.id === machine.machineId)
+    .map(app => {
+      const name = printable(app.name)
+      if (other === undefined)
+        return `${machine.name} has the data of ${name}. Add --lose-data; \`orlop cluster fleetctl export ${name} > ${name}.tar\` saves it first`
+      const hasPoint =
+        backups?.apps.some(({ name, last }) => name === app.name && last !== undefined) === true
+      const steps = stepsOff(app, other.name, hasPoint).map(step => `\n    orlop cluster fleetctl ${step}`)
+      return `${machine.name} has the data of ${name}. Add --lose-data, or move it:${steps.join('')}\n `
+    })
+}
+
+/** `stepsOff` returns the commands that give an app another home. Only a deployed one can be moved. */
+function stepsOff({ name, home, phase }: AppBody, other: string, hasPoint: boolean): string[] {
+  const app = printable(name)
+  const deploy = `deploy -p ${app} --home ${other}`
+  if (!home!.isUp) return [hasPoint ? `restore ${app}` : `${deploy} --restore BACKUP.tar FILE`]
+  if (hasPoint && phase !== 'removed') return [`move ${app} ${other}`]
+  return [
+    `stop ${app}`,
+    `export ${app} > ${app}.tar`,
+    `undeploy ${app}`,
+    `${deploy} --restore ${app}.tar FILE`,
+  ]
+}
+
+/** `pointsLine` names the backups that a machine keeps for others. */
+export function pointsLine({ backups }: Partial<AppsBody>, { name, machineId }: Machine): string[] {
+  const apps = (backups?.apps ?? []).filter(({ on, home }) => on?.id === machineId && home?.id !== machineId)
+  if (apps.length === 0) return []
+  const names = printable(apps.map(app => app.name).join(', '))
+  const fate = backups!.offsite === undefined ? 'THEY ARE LOST' : 'Those off-site stay'
+  return [
+    `${name} has the backups of ${names}. ${fate}; \`orlop cluster fleetctl backups --on MACHINE\` moves them first.`,
+  ]
+}
