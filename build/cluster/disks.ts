@@ -1,95 +1,9 @@
-// Which disks of a server are erased. In doubt none is, and the user must name them.
+// Which disks of a server are erased, and which of them gets Orlop. In doubt none is, and the user must name them.
 
-import { printable } from '#lib/printable.ts'
-import { jsonOf, linesOf } from './script.ts'
+import type { Disk } from './block-devices.ts'
 import type { DiskId } from './settings.ts'
 
-/** `Disk` is a whole disk of a server, with all that is built on it. */
-export interface Disk extends DiskId {
-  /** Such as `nvme0n1`. */
-  name: string
-  sectorSize: number
-  isReadOnly: boolean
-  /** A stick or a disc. */
-  isRemovable: boolean
-  /** The mount points among /, /boot and /boot/efi that lie on it. */
-  mounts: string[]
-  /** Arrays, volumes and pools of which it holds a part. Another disk with the same word holds the rest. */
-  spans: string[]
-  /** Its file systems, for the plan. */
-  holds: string[]
-  isInArray: boolean
-}
-
-/** A device as lsblk prints it. Before util-linux 2.33 all values are strings. */
-type Device = { [column: string]: unknown; children?: Device[] }
-
-export const DISK_COMMANDS = {
-  // PATH and MOUNTPOINTS are missing in the lsblk of older systems.
-  disks: 'lsblk -J -b -o KNAME,TYPE,SIZE,RO,RM,LOG-SEC,SERIAL,PTUUID,UUID,FSTYPE,LABEL,MAJ:MIN,NAME',
-  mounts: 'for path in / /boot /boot/efi; do findmnt -nr -o TARGET,FSTYPE,MAJ:MIN,SOURCE,UUID "$path"; done',
-}
-const NO_DISK = /^(zram|ram|fd|nbd|loop|sr)\d/
-const DISK_NAME = /^[a-z][a-z0-9]{1,31}$/
-/** The members of these have one UUID, also while nothing is assembled from them. */
-const SHARED_UUID = ['linux_raid_member', 'btrfs', 'zfs_member']
-const DEPTH_MAX = 8
-const TEXT_MAX = 64
-
-/** `readDisks` reads the sections of `DISK_COMMANDS`. */
-export function readDisks(sections: Readonly<Record<string, string>>): Disk[] {
-  const mounts = linesOf(sections.mounts).map(line => line.split(' '))
-  return childrenOf(jsonOf<{ blockdevices: unknown }>(sections.disks)?.blockdevices)
-    .filter(({ type, kname, size }) => type === 'disk' && DISK_NAME.test(`${kname}`) && Number(size) > 0)
-    .filter(({ kname }) => !NO_DISK.test(`${kname}`))
-    .map(device => {
-      const all = withChildren(device)
-      const [serial, uuid] = [textOf(device.serial), textOf(device.ptuuid ?? device.uuid)]
-      return {
-        name: `${device.kname}`,
-        size: Number(device.size),
-        ...(serial && { serial }),
-        ...(uuid && { uuid }),
-        sectorSize: Number(device['log-sec']),
-        isReadOnly: Number(device.ro) === 1,
-        isRemovable: Number(device.rm) === 1 || device.fstype === 'iso9660',
-        mounts: mounts.flatMap(mount => (all.some(one => isMounted(one, mount)) ? mount[0]! : [])),
-        spans: all.flatMap(spanOf),
-        holds: [...new Set(all.flatMap(contentOf))],
-        isInArray: all.some(({ fstype }) => fstype === 'linux_raid_member'),
-      }
-    })
-}
-
-function childrenOf(value: unknown): Device[] {
-  return Array.isArray(value) ? value.filter(item => typeof item === 'object' && item !== null) : []
-}
-
-function withChildren(device: Device, depth = 0): Device[] {
-  const children = depth < DEPTH_MAX ? childrenOf(device.children) : []
-  return [device, ...children.flatMap(child => withChildren(child, depth + 1))]
-}
-
-function textOf(value: unknown): string {
-  return typeof value === 'string' ? printable(value).trim().slice(0, TEXT_MAX) : ''
-}
-
-function isMounted(device: Device, [, type, numbers, source = '', uuid]: string[]): boolean {
-  // Only these two lie on several devices at once. For others, an equal UUID is a copy.
-  if (type === 'btrfs') return device.fstype === 'btrfs' && device.uuid === uuid
-  if (type === 'zfs') return device.fstype === 'zfs_member' && device.label === source.split('/')[0]
-  return device['maj:min'] === numbers
-}
-
-function contentOf({ fstype, label }: Device): string[] {
-  const text = fstype === 'linux_raid_member' ? 'RAID' : `${textOf(fstype)} ${textOf(label)}`.trim()
-  return text === '' ? [] : [text]
-}
-
-function spanOf({ type, name, fstype, uuid }: Device): string[] {
-  const own = type === 'disk' || type === 'part' ? [] : [`${textOf(type)} ${textOf(name)}`]
-  return SHARED_UUID.includes(`${fstype}`) && uuid ? [...own, `${fstype} ${textOf(uuid)}`] : own
-}
+export { DISK_COMMANDS, type Disk, readDisks } from './block-devices.ts'
 
 /** `idOf` returns the part of a disk that finds it again. */
 export function idOf({ size, serial, uuid }: DiskId): DiskId {
@@ -98,11 +12,12 @@ export function idOf({ size, serial, uuid }: DiskId): DiskId {
 
 /** `findDisk` returns the one disk that an id means; undefined if there is none, or more than one. */
 export function findDisk(id: DiskId, disks: readonly Disk[]): Disk | undefined {
+  // An old lsblk does not know the UUID of a table, and has given that of a partition.
+  const hasUuid = ({ uuid, partUuids }: Disk) => uuid === id.uuid || partUuids?.includes(id.uuid ?? '')
   const alike = disks.filter(
-    ({ size, serial, uuid }) =>
-      size === id.size && (serial && id.serial ? serial === id.serial : uuid === id.uuid),
+    one => one.size === id.size && (one.serial && id.serial ? one.serial === id.serial : hasUuid(one)),
   )
-  const fitting = alike.length > 1 ? alike.filter(({ uuid }) => uuid === id.uuid) : alike
+  const fitting = alike.length > 1 ? alike.filter(hasUuid) : alike
   return fitting.length === 1 ? fitting[0] : undefined
 }
 
@@ -113,6 +28,12 @@ export interface DiskNeed {
   isUefi: boolean
   /** The machine's name, for the advice. */
   machine: string
+  /** The user has said that the firmware starts the first of these disks. */
+  isBootSet?: boolean | undefined
+  /** The running system calls itself a rescue system. */
+  saysRescue?: boolean
+  /** The disks that an earlier attempt has chosen. */
+  former?: readonly DiskId[] | undefined
 }
 
 /**
@@ -123,48 +44,163 @@ export function chooseDisks(
   disks: readonly Disk[],
   need: DiskNeed,
 ): { erased: Disk[] } | { refusal: string } {
-  const { named, machine } = need
-  const flag = (list: readonly { name: string }[]) =>
-    `--disk ${machine}=${list.map(({ name }) => name).join(',')}`
-  const all = disks.map(({ name }) => name).join(', ') || 'none'
+  const { named } = need
   const unknown = named.find(name => !disks.some(one => one.name === name))
-  if (unknown !== undefined) return { refusal: `it has no disk ${unknown}; its disks are ${all}` }
-  const system = disks.filter(({ mounts }) => mounts.length > 0)
-  system.sort((a, b) => Number(b.mounts.includes('/')) - Number(a.mounts.includes('/')))
-  const fixed = disks.filter(one => !one.isRemovable && !one.isReadOnly && one.size >= need.bytesMin)
-  const isOnDisk = system[0]?.mounts.includes('/') === true
-  if (named.length === 0 && !isOnDisk && fixed.length !== 1)
-    return {
-      refusal: `it does not run from a disk, and has ${all}; name one with ${flag([{ name: 'DISK' }])}`,
-    }
+  if (unknown !== undefined)
+    return { refusal: `it has no disk ${unknown}; its disks are ${namesOf(disks) || 'none'}` }
   const erased =
-    named.length > 0 ? named.map(name => disks.find(one => one.name === name)!) : isOnDisk ? system : fixed
-  const kept = disks.filter(one => !erased.includes(one))
-  const old = kept.filter(one => isOnDisk && system.includes(one))
-  if (old.length > 0)
-    return {
-      refusal: `the firmware would start the old system on ${old[0]!.name}; give ${flag([...erased, ...old])}`,
-    }
-  for (const disk of erased) {
-    const torn = kept.filter(({ spans }) => spans.some(span => disk.spans.includes(span)))
-    if (torn.length > 0) {
-      const way = `separate them, or erase both with ${flag([...erased, ...torn])}`
-      return { refusal: `${disk.name} shares an array or a volume with ${torn[0]!.name}; ${way}` }
-    }
-    if (disk.isReadOnly) return { refusal: `${disk.name} is read-only` }
-    if (findDisk(disk, disks) !== disk)
-      return {
-        refusal: `${disk.name} cannot be told from another disk; give it a partition table of its own`,
-      }
-  }
-  const refusal = whyNoSystem(erased[0]!, need)
+    named.length > 0 ? named.map(name => disks.find(one => one.name === name)!) : guess(disks, need)
+  if (typeof erased === 'string') return { refusal: erased }
+  const refusal =
+    whyNotErased(erased, disks, need) ?? whyNotStarted(erased, disks, need) ?? whyNoSystem(erased[0]!, need)
   return refusal === undefined ? { erased } : { refusal }
 }
 
+/** `guess` returns the disks that a user who names none means, or a question. */
+function guess(disks: readonly Disk[], need: DiskNeed): Disk[] | string {
+  const system = systemOf(disks)
+  if (system.length === 0) {
+    const fixed = disks.filter(one => isFixed(one) && one.size >= need.bytesMin)
+    if (fixed.length === 1) return fixed
+    const has = `it does not run from a disk, and has ${namesOf(disks) || 'none'}`
+    if (fixed.length === 0) return `${has}; attach a disk of ${gigabytes(need.bytesMin)} or more`
+    const array = [fixed[0]!, ...partnersOf(fixed[0]!, fixed)]
+    return array.length === fixed.length
+      ? `${has}, which share an array or a volume; erase them with ${flag(need, bootFirst(array, disks, need))}`
+      : `${has}; name one with --disk ${need.machine}=DISK`
+  }
+  const [rival] = rivalsOf(disks, need)
+  const starters = startersOf(disks, need)
+  // A loader on another disk than its system is no second system, and has its own advice.
+  const isLoader = !need.saysRescue && starters.length > 0 && !system.some(one => starters.includes(one))
+  if (rival === undefined || isLoader) return bootFirst(system, disks, need)
+  const other = flag(need, bootFirst([rival, ...partnersOf(rival, disks)], disks, need))
+  const isLarge = system.some(({ size }) => size >= need.bytesMin)
+  const otherwise = isLarge ? `, and else ${flag(need, bootFirst(system, disks, need))}` : ''
+  const own = `${rival.name} (${[gigabytes(rival.size), rival.holds.join(' + ') || 'empty'].join(', ')})`
+  return `it may run a rescue system from ${system[0]!.name}, with ${own} as its own disk; if so give ${other}${otherwise}`
+}
+
+/** `systemOf` returns the disks below the running system, that of / first. */
+function systemOf(disks: readonly Disk[]): Disk[] {
+  const own = disks.filter(({ mounts }) => mounts.length > 0).sort((a, b) => a.name.localeCompare(b.name))
+  const roots = own.filter(({ mounts }) => mounts.includes('/'))
+  return roots.length === 0 ? [] : [...roots, ...own.filter(one => !roots.includes(one))]
+}
+
+/** `rivalsOf` returns the disks that may be the server's own, if the running system is a rescue system on a disk. */
+function rivalsOf(disks: readonly Disk[], need: DiskNeed): Disk[] {
+  const system = systemOf(disks)
+  const isSuspect = need.saysRescue || system.every(({ size }) => size < need.bytesMin)
+  // An installation that was cut off may have left no sign on its disk.
+  const former = need.former?.[0] && findDisk(need.former[0], disks)
+  return disks.filter(
+    one =>
+      isFixed(one) &&
+      one.size >= need.bytesMin &&
+      !system.some(own => own === one || partnersOf(own, disks).includes(one)) &&
+      (isSuspect || one === former || one.hasCopy || hasSystem(one)),
+  )
+}
+
+/** `hasSystem` tells whether some firmware could start a disk. */
+export function hasSystem(disk: Disk): boolean {
+  return isFixed(disk) && Object.values(disk.boot ?? {}).includes(true)
+}
+
+/** `startersOf` returns the disks that a BIOS may start, by the best sign that any disk gives. UEFI gets a boot entry. */
+function startersOf(disks: readonly Disk[], { isUefi }: DiskNeed): Disk[] {
+  if (isUefi) return []
+  const fixed = disks.filter(one => isFixed(one) || one.mounts.length > 0)
+  const system = systemOf(disks)
+  // A partition for a loader may be left over, so it counts only on the disks of the running system, if there is one.
+  const candidates = [
+    fixed.filter(({ boot }) => boot?.hasCode),
+    (system.length > 0 ? system : fixed).filter(({ boot }) => boot?.hasBiosPartition),
+    system.filter(({ mounts }) => mounts.includes('/boot')),
+    system.filter(({ mounts }) => mounts.includes('/')),
+  ]
+  return candidates.find(found => found.length > 0) ?? []
+}
+
+function bootFirst(chosen: readonly Disk[], disks: readonly Disk[], need: DiskNeed): Disk[] {
+  const starters = startersOf(disks, need)
+  return chosen.toSorted((a, b) => Number(starters.includes(b)) - Number(starters.includes(a)))
+}
+
+function whyNotErased(erased: readonly Disk[], disks: readonly Disk[], need: DiskNeed): string | undefined {
+  for (const disk of erased) {
+    const { name, transport, holds } = disk
+    const twin = findDisk(disk, disks) === disk ? undefined : disks.find(one => isTwin(one, disk))
+    if (transport === 'multipath' || (twin?.serial && twin.uuid && !transport))
+      return `${name} is one of several paths to a disk (multipath), from which Orlop cannot run; leave only one path, or use a local disk`
+    if (transport !== undefined)
+      return `${name} is attached by ${transport}, from which Orlop cannot start; choose a local or paravirtualized disk at the provider`
+    const torn = partnersOf(disk, disks).filter(one => !erased.includes(one))
+    if (torn.length > 0) {
+      const way = `separate them, or erase both with ${flag(need, [...erased, ...torn])}`
+      return `${name} shares an array or a volume with ${torn[0]!.name}; ${way}`
+    }
+    if (disk.isReadOnly) return `${name} is read-only`
+    if (findDisk(disk, disks) !== disk) {
+      const way =
+        holds.length > 0 ? `detach ${twin?.name ?? 'that one'}` : 'give it a partition table of its own'
+      return `${name} cannot be told from another disk; ${way}`
+    }
+  }
+  return undefined
+}
+
+/** `whyNotStarted` says why the firmware would not start the disk that gets Orlop. */
+function whyNotStarted(erased: readonly Disk[], disks: readonly Disk[], need: DiskNeed): string | undefined {
+  const [first] = erased as [Disk]
+  const system = systemOf(disks)
+  const isRescued = system.length > 0 && need.named.length > 0 && rivalsOf(disks, need).includes(first)
+  if (need.isBootSet || (isRescued && !erased.some(one => system.includes(one)))) return undefined
+  const orSet = (chosen: readonly Disk[]) =>
+    `make it start ${chosen[0]!.name}, and give ${flag(need, chosen)} --boots-from-disk ${need.machine}`
+  const starters = startersOf(disks, need)
+  const [starter] = [...starters.filter(one => erased.includes(one)), ...starters]
+  if (starter === first && first.size < need.bytesMin && erased.length > 1)
+    return `the BIOS starts ${first.name}, which has only ${gigabytes(first.size)}; ${orSet([...erased.slice(1), first])}`
+  if (starter !== undefined && !starters.includes(first)) {
+    const both = flag(need, [starter, ...erased.filter(one => one !== starter)])
+    const way = `give ${both}, which erases ${starter.name} and puts Orlop there; or ${orSet(erased)}`
+    return `the BIOS would start ${starter.name}, which has the boot loader, and not ${first.name}; ${way}`
+  }
+  // A disk that has only the old root starts nothing by itself.
+  const old = system.filter(one => !erased.includes(one) && (need.isUefi || starters.includes(one)))
+  return old.length === 0
+    ? undefined
+    : `the firmware would start the old system on ${old[0]!.name}; give ${flag(need, [...erased, ...old])}`
+}
+
 function whyNoSystem({ name, size, sectorSize }: Disk, { bytesMin, isUefi }: DiskNeed): string | undefined {
-  if (size < bytesMin) return `${name} has ${gigabytes(size)}, and Orlop needs ${gigabytes(bytesMin)}`
+  if (size < bytesMin)
+    return `${name} has ${gigabytes(size)}, and Orlop needs ${gigabytes(bytesMin)}; enlarge it at the provider`
   if (sectorSize === 512 || (sectorSize === 4096 && isUefi)) return undefined
   return `${name} has sectors of ${sectorSize} bytes; Orlop starts from 512, and by UEFI from 4096`
+}
+
+/** `partnersOf` returns the other disks of a disk's arrays and volumes. */
+export function partnersOf(disk: Disk, disks: readonly Disk[]): Disk[] {
+  return disks.filter(one => one !== disk && one.spans.some(span => disk.spans.includes(span)))
+}
+
+function isTwin(one: Disk, disk: Disk): boolean {
+  return one !== disk && JSON.stringify(idOf(one)) === JSON.stringify(idOf(disk))
+}
+
+function isFixed({ isRemovable, isReadOnly }: Disk): boolean {
+  return !isRemovable && !isReadOnly
+}
+
+function namesOf(disks: readonly Disk[]): string {
+  return disks.map(({ name }) => name).join(', ')
+}
+
+function flag({ machine }: DiskNeed, disks: readonly Disk[]): string {
+  return `--disk ${machine}=${disks.map(({ name }) => name).join(',')}`
 }
 
 /** `gigabytes` writes a size as providers do. */

@@ -74,3 +74,16 @@ export function readDiskWishes(wishes: readonly string[], servers: readonly Name
     throw new UserError('--disk names a server twice', 'list its disks with commas')
   return new Map(entries)
 }
+
+/** `readBootWishes` returns the names of the servers that `--boots-from-disk` means. @throws UserError */
+export function readBootWishes(words: readonly string[], servers: readonly Named[]): string[] {
+  return words.map(word => {
+    const server = servers.find(one => meansServer(word, one))
+    if (server === undefined)
+      throw new UserError(
+        `--boots-from-disk ${printable(word)} names no server`,
+        `write --boots-from-disk ${servers[0]?.name}`,
+      )
+    return server.name
+  })
+}

@@ -77,15 +77,16 @@ t.test('the plan names all that is lost', async t => {
   t.equal(
     planLines(planned, settings, findLogins(`${keyOf('ann')} ann@laptop`)).join('\n'),
     `core-01  203.0.113.1  Debian GNU/Linux 13 (trixie) "rented", 3.8 GiB, up 2 hours; builds and serves the updates
-         ERASES sda, 80 GB, serial S-sda, ext4, 1.9 GB in use
+         ERASES sda, 80 GB, serial S-sda, ext4, 1.9 GB in use on /
          STOPS  nginx, container db
          keeps  sdb, 80 GB, serial S-sdb, xfs data
          keeps  203.0.113.1/24 via 203.0.113.254
 core-02  203.0.113.2  Debian GNU/Linux 13 (trixie) "rented", 3.8 GiB, up 2 hours
-         ERASES sda, 80 GB, serial S-sda, RAID + ext4, 1.9 GB in use
-         ERASES sdb, 80 GB, serial S-sdb, RAID + ext4. Orlop does not mirror its system disk
+         ERASES sda, 80 GB, serial S-sda, RAID + ext4, 1.9 GB in use on /. It gets Orlop
+         ERASES sdb, 80 GB, serial S-sdb, RAID + ext4. It stays empty
          keeps  sdc, 80 GB, serial S-sdc, empty
          keeps  203.0.113.2/24 via 203.0.113.254
+         note:  the mirror of sda and sdb is given up: Orlop does not mirror its system disk, so the machine is lost if sda fails
          note:  it gets a new SSH host key
 Variant: default. etcd has one member, so there is no failover before a third machine.
 Logins: ann@laptop.
@@ -102,7 +103,7 @@ t.test('which disks are erased', async t => {
   const cases = [
     ['that of /', {}, [], 'foreign sda'],
     ['both of a mirror', MIRROR, [], 'foreign sda sdb'],
-    ['that of /boot too', { mounts: '/ ext4 sdb:1\n/boot ext4 sda:1' }, [], 'foreign sdb sda'],
+    ['that of /boot too', { mounts: '/ ext4 sdb:1\n/boot ext4 sda:1' }, [], 'foreign sda sdb'],
     [
       'all of a btrfs',
       { ...disks(disk('sda', {}, btrfs), disk('sdb', btrfs)), mounts: '/ btrfs 0:30 /dev/sda1[/@] b' },
@@ -112,7 +113,7 @@ t.test('which disks are erased', async t => {
     [
       'not a copy of the root',
       disks(disk('sda', {}, { uuid: '1234' }), disk('sdb', {}, { uuid: '1234' })),
-      [],
+      ['sda'],
       'foreign sda',
     ],
     ['in the order of --disk', MIRROR, ['sdb', 'sda'], 'foreign sdb sda'],
@@ -141,12 +142,7 @@ t.test('which disks are erased', async t => {
       [],
       /sda shares an array or a volume with sdb/,
     ],
-    [
-      'not beside the old system',
-      {},
-      ['sdb'],
-      /would start the old system on sda; give --disk core-01=sdb,sda/,
-    ],
+    ['not beside the old system', {}, ['sdb'], /the BIOS would start sda.*give --disk core-01=sda,sdb/],
     [
       'none of two that look alike',
       { ...rescue, ...disks(disk('sda', blank), disk('sdb', blank)) },
@@ -170,7 +166,7 @@ t.test('which disks are erased', async t => {
       'none if lsblk says nonsense',
       { disks: '{"blockdevices": [null, 7, {"type": "disk", "kname": "$(x)", "size": 9e12}]}' },
       [],
-      /and has none/,
+      /its root \(ext4\) lies on none of its disks/,
     ],
   ]
   for (const [name, report, named, wanted] of cases)
@@ -186,7 +182,7 @@ t.test('servers that are refused', async t => {
     [{ xen: 'PV' }, /Xen PV/],
     [{ uname: 'rented riscv64' }, /its processor is riscv64/],
     [{ uname: 'rented aarch64' }, /it is arm64, and the cluster is amd64/],
-    [{ memory: 'MemTotal: 900000 kB' }, /878 MiB of memory, and needs 900/],
+    [{ memory: 'MemTotal: 800000 kB' }, /781 MiB of memory, and needs 800/],
     [{ memory: 'MemTotal: 1000000 kB', mounts: '' }, /needs 1400/],
     [{ free: '/dev/sda1 1 1 1000 99% /' }, /\/var\/tmp has 0\.0 GB free/],
     [{ kexec: '1' }, /does not allow kexec; start the provider's rescue system, or the disc/],

@@ -1,15 +1,24 @@
 // What `create` and `add` do with each server, or why they do nothing at all. Each server says how far it is, so a
 // command that is typed again needs no journal.
 
-import { ARCHITECTURES, ARCHS, archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
-import type { ModuleRules } from '../kernel/rules.ts'
 import { parseDestination, type Resolved, SSH_PORT } from './destination.ts'
-import { chooseDisks, type Disk, findDisk, gigabytes, idOf } from './disks.ts'
-import { hasDriver } from './drivers.ts'
+import { chooseDisks, type Disk, findDisk, idOf } from './disks.ts'
 import type { Facts } from './facts.ts'
-import { chooseAddresses } from './network/addresses.ts'
-import { WORK_PLACE } from './scripts/places.ts'
-import type { Machine, Settings } from './settings.ts'
+import { chooseAddresses, natAddressOf } from './network/addresses.ts'
+import {
+  checkDrivers,
+  type Image,
+  isRescue,
+  WAY_AROUND,
+  whyNoFirmware,
+  whyNoJump,
+  whyNoLogin,
+  whyNoMachine,
+  whyNoRoot,
+} from './refusals.ts'
+import { type Machine, publicAddress, type Settings } from './settings.ts'
+
+export { isRescue }
 
 /**
  * `Stage` says how far a server is:
@@ -33,13 +42,13 @@ export interface Server {
   /** The user's files in machines/NAME, which take the place of the generated ones. */
   ownNetwork: Readonly<Record<string, string>>
   namedDisks: readonly string[]
+  /** The user has said that its firmware starts the disk that gets Orlop. */
+  isBootSet?: boolean
 }
 
-export interface Ground {
-  settings: Settings
+export interface Ground extends Image {
   /** The hashes of the cluster's root documents. */
   trusted: readonly string[]
-  modules: ModuleRules
   /** The boot id of this computer, if it has one. */
   ownBootId: string | undefined
 }
@@ -54,16 +63,23 @@ export interface Planned {
   isOwnNetwork: boolean
   /** Its host key is missing, or others may know it. */
   needsNewKey: boolean
+  /** The address or name to which the user's ssh has connected. */
+  reachedAt?: string
+  /** What the user should know, and is no reason against it. */
+  notes?: string[]
 }
 
-const MIB = 2 ** 20
-/** Loading takes twice the size of the initrd. A rescue system holds it once more. */
-const MEMORY_MIN = { disk: 900 * MIB, rescue: 1400 * MIB }
-const JUMP_BYTES_MAX = 400 * MIB
+interface Verdict {
+  stage: Stage
+  erased: Disk[]
+  reasons: string[]
+  notes?: string[]
+  /** The cards that have no driver in the image. */
+  lostCards?: string[]
+}
+
 /** The image has 1.4 GB, and STATE needs room for containers. */
 const DISK_BYTES_MIN = 4e9
-const WAY_AROUND =
-  "start the provider's rescue system, or the disc of `orlop cluster iso`, and type this again"
 const REINSTALL =
   "reinstall it at the provider with any Linux, or start the provider's rescue system, and type this again"
 
@@ -75,16 +91,20 @@ export function planServers(
   const refusals: string[] = []
   const fit: Omit<Planned, 'machine'>[] = []
   for (const server of servers) {
-    const { facts, ownNetwork } = server
-    const { stage, erased, reasons } = judge(server, ground)
-    const twin = servers.find(other => other.facts.bootId === facts.bootId && facts.bootId !== '')
+    const { ownNetwork } = server
+    const { stage, erased, reasons, notes = [], lostCards = [] } = judge(server, ground)
+    const facts = withoutCards(server.facts, lostCards)
+    const twin = servers.find(
+      other => other.facts.bootId === facts.bootId && facts.bootId !== '' && !facts.unread?.bootId,
+    )
     if (twin !== undefined && twin !== server)
       reasons.push(`it is the same server as ${twin.ssh}; name it once`)
     refusals.push(...reasons.map(reason => `${server.name} (${server.ssh}): ${reason}`))
     const isOwnNetwork = Object.keys(ownNetwork).length > 0
     const generated = Object.fromEntries(facts.network.files.map(({ name, content }) => [name, content]))
     const isShared = servers.some(other => other !== server && other.facts.hostKey === facts.hostKey)
-    const needsNewKey = stage === 'foreign' && (facts.hostKey === undefined || isShared || isRescue(facts))
+    const isRescued = !erased.some(({ mounts }) => mounts.length > 0) || isRescue(facts)
+    const needsNewKey = stage === 'foreign' && (facts.hostKey === undefined || isShared || isRescued)
     fit.push({
       stage,
       facts,
@@ -92,6 +112,8 @@ export function planServers(
       network: isOwnNetwork ? ownNetwork : generated,
       isOwnNetwork,
       needsNewKey,
+      reachedAt: server.reachedAt ?? server.resolved.host,
+      notes,
     })
   }
   if (refusals.length > 0) return { planned: [], refusals }
@@ -102,20 +124,27 @@ export function planServers(
   ]
   for (const { name, ssh, address } of machines) {
     const twin = all.find(other => other.address === address)!
-    if (twin.name !== name)
-      refusals.push(
-        `${name} (${ssh}): ${twin.name} has its address ${address}; run \`orlop cluster remove ${twin.name}\` first`,
-      )
+    if (twin.name === name) continue
+    const apart = 'put the servers into one network, or into networks with different addresses'
+    const way = machines.includes(twin)
+      ? apart
+      : `if it replaces that machine, run \`orlop cluster remove ${twin.name}\` first; else ${apart}`
+    refusals.push(`${name} (${ssh}): ${twin.name} has its address ${address} too; ${way}`)
   }
   return { planned: fit.map((one, at) => ({ ...one, machine: machines[at]! })), refusals }
 }
 
-/** `isRescue` tells whether a system runs from no disk. */
-export function isRescue({ disks }: Facts): boolean {
-  return !disks.some(({ mounts }) => mounts.includes('/'))
+/** `withoutCards` keeps the addresses of cards that will not work from becoming the machine's address. */
+function withoutCards(facts: Facts, lost: readonly string[]): Facts {
+  const { network } = facts
+  const isLost = (address: string) =>
+    facts.addresses?.some(one => one.address === address && one.cards.some(card => lost.includes(card)))
+  const addresses = network.addresses.filter(({ address }) => !isLost(address))
+  const keeps = network.keeps.filter(line => !isLost(line.split('/')[0]!))
+  return lost.length === 0 ? facts : { ...facts, network: { ...network, addresses, keeps } }
 }
 
-function judge(server: Server, ground: Ground): { stage: Stage; erased: Disk[]; reasons: string[] } {
+function judge(server: Server, ground: Ground): Verdict {
   const { name, facts } = server
   const known = ground.settings.machines.find(one => one.name === name)
   const stage = stageOf(server, known, ground)
@@ -129,13 +158,55 @@ function judge(server: Server, ground: Ground): { stage: Stage; erased: Disk[]; 
       reasons: erased ? [] : ['it lacks a disk that cluster.yml names for it'],
     }
   }
-  const reasons = [...(stage === 'foreign' ? whyNoJump(facts, ground) : []), ...whyNoNetwork(server, stage)]
-  if (stage === 'spare' || facts.kind === 'container') return { stage, erased: [], reasons }
-  const need = { named: server.namedDisks, bytesMin: DISK_BYTES_MIN, isUefi: facts.isUefi, machine: name }
-  const choice = chooseDisks(facts.disks, need)
-  if ('refusal' in choice) return { stage, erased: [], reasons: [...reasons, choice.refusal] }
-  if (stage === 'foreign') reasons.push(...whyNoDrivers(facts, choice.erased[0]!, ground))
-  return { stage, erased: choice.erased, reasons }
+  if (stage === 'spare') return { stage, erased: [], reasons: whyNoNetwork(server, stage) }
+  const hopeless = stage === 'foreign' ? whyNoMachine(facts, ground.ownBootId) : undefined
+  return hopeless ? { stage, erased: [], reasons: [hopeless] } : judgeFresh(server, stage, known, ground)
+}
+
+/** `judgeFresh` judges a server that still has its old disks, and on which this cluster has never run. */
+function judgeFresh(server: Server, stage: Stage, known: Machine | undefined, ground: Ground): Verdict {
+  const { name, facts, ownNetwork, isBootSet } = server
+  const { listening: _, ...unread } = facts.unread ?? {}
+  const isForeign = stage === 'foreign'
+  const choice = unread.disks || unread.mounts ? undefined : chooseFor(server, known)
+  const erased = choice && 'erased' in choice ? choice.erased : []
+  const { reasons, notes, lostCards } = checkDrivers(facts, erased[0], ground)
+  const doubts = isForeign && erased[0] ? whyNoFirmware(facts, erased[0], name) : []
+  if (isBootSet && doubts.length > 0)
+    notes.push('its old system starts again only if you undo the setting of its boot at the provider')
+  return {
+    stage,
+    erased,
+    notes,
+    lostCards,
+    reasons: [
+      ...Object.values(unread).map(why => `${why}; install or mend that, or ${WAY_AROUND}`),
+      ...(isForeign ? whyNoJump(facts, ground.settings) : []),
+      ...whyNoNetwork(server, stage),
+      ...whyNoLogin(facts, Object.keys(ownNetwork).length > 0),
+      ...(choice && 'refusal' in choice ? [choice.refusal] : []),
+      ...(isBootSet ? [] : doubts),
+      ...reasons,
+    ],
+  }
+}
+
+function chooseFor(server: Server, known: Machine | undefined): ReturnType<typeof chooseDisks> {
+  const { name, facts, namedDisks, isBootSet } = server
+  const noRoot = isBootSet && namedDisks.length > 0 ? undefined : whyNoRoot(facts)
+  if (noRoot !== undefined) {
+    const way = `if its firmware starts a disk, give --disk ${name}=DISK --boots-from-disk ${name}`
+    return { refusal: `${noRoot}; ${way}` }
+  }
+  return chooseDisks(facts.disks, {
+    named: namedDisks,
+    bytesMin: DISK_BYTES_MIN,
+    isUefi: facts.isUefi,
+    machine: name,
+    isBootSet,
+    saysRescue: /rescue|recovery/i.test(`${facts.hostname} ${facts.system}`),
+    former: known?.disks,
+  })
 }
 
 function stageOf(
@@ -186,60 +257,12 @@ export function disksAgain({ disks: ids }: Machine, { disks, orlop }: Facts): Di
   return isWhole ? (found as Disk[]) : undefined
 }
 
-function whyNoJump(facts: Facts, { ownBootId, settings }: Ground): string[] {
-  if (facts.bootId === ownBootId) return ['it is this computer']
-  if (facts.kind === 'container')
-    return ['it is a container, which cannot run a kernel; rent a virtual machine']
-  if (facts.kind === 'xen-pv')
-    return ['it is a Xen PV guest, which has no boot loader; rent an HVM or KVM one']
-  const reasons = whyNotProcessor(facts, settings)
-  const memoryMin = isRescue(facts) ? MEMORY_MIN.rescue : MEMORY_MIN.disk
-  if (facts.memoryBytes < memoryMin)
-    reasons.push(`it has ${Math.floor(facts.memoryBytes / MIB)} MiB of memory, and needs ${memoryMin / MIB}`)
-  if (facts.freeBytes < JUMP_BYTES_MAX)
-    reasons.push(
-      `${WORK_PLACE} has ${gigabytes(facts.freeBytes)} free; make room for ${gigabytes(JUMP_BYTES_MAX)}`,
-    )
-  if (facts.kexec === 'off') reasons.push(`its kernel does not allow kexec; ${WAY_AROUND}`)
-  // Our kernel is signed by Debian, which no other system trusts.
-  if (facts.kexec === 'signed-only' && facts.systemId !== 'debian')
-    reasons.push(
-      `its kernel is locked down; turn Secure Boot off, install the provider's Debian, or ${WAY_AROUND}`,
-    )
-  return reasons
-}
-
-function whyNotProcessor({ processor, isUefi }: Facts, { architecture = DEFAULT_ARCH }: Settings): string[] {
-  const arch = archCalled(processor)
-  if (arch === undefined)
-    return [
-      `its processor is ${processor}, and Orlop needs ${ARCHS.map(one => ARCHITECTURES[one].machine).join(' or ')}`,
-    ]
-  if (arch !== architecture)
-    return [`it is ${arch}, and the cluster is ${architecture}; its builder makes one kind of release`]
-  return isUefi || ARCHITECTURES[arch].hasBios
-    ? []
-    : [`it does not start by UEFI, which Orlop needs on ${arch}`]
-}
-
-function whyNoNetwork({ name, facts: { network }, ownNetwork }: Server, stage: Stage): string[] {
+function whyNoNetwork({ name, facts: { network, unread }, ownNetwork }: Server, stage: Stage): string[] {
+  if (unread?.['network-links'] !== undefined && stage !== 'spare') return []
   if (network.source === undefined)
-    return ['it has no IPv4 address with a default route, which the mesh needs']
+    return ['it has no IPv4 address with a default route, which the mesh needs; order one at the provider']
   if (Object.keys(ownNetwork).length > 0 || stage === 'spare') return []
   return network.refusals.map(reason => `${reason}; write files for systemd-networkd into machines/${name}/`)
-}
-
-function whyNoDrivers({ drivers, network }: Facts, disk: Disk, { modules, settings }: Ground): string[] {
-  const devices = [
-    ...network.cards.map(card => [card, modules.image] as const),
-    [disk.name, modules.initrd] as const,
-  ]
-  return devices.flatMap(([device, rules]) => {
-    const driver = drivers.get(device)
-    if (driver === undefined || hasDriver(rules, driver)) return []
-    const way = 'a new cluster takes another with --variant; see docs/hardware.md'
-    return `${device} needs the driver ${driver.name}, which the variant ${settings.variant} lacks; ${way}`
-  })
 }
 
 /** `machinesOf` keeps the entries of servers that have left their old systems, and recreates the others. */
@@ -252,7 +275,7 @@ function machinesOf(
   const fresh = servers.filter((_, at) => isFresh(at))
   const others = settings.machines.filter(({ name }) => !fresh.some(one => one.name === name))
   const places = chooseAddresses(
-    fresh.map(({ facts, reachedAt }) => ({ network: facts.network, reachedAt })),
+    fresh.map(one => ({ network: fit[servers.indexOf(one)]!.facts.network, reachedAt: one.reachedAt })),
     others.map(({ address }) => address),
   )
   return servers.map((server, at) => {
@@ -263,7 +286,7 @@ function machinesOf(
     // The user may have chosen another of its addresses after an attempt that failed.
     const isChosen = facts.network.addresses.some(({ address }) => address === known?.address)
     const { address, second, endpoint } = isChosen ? known! : places[fresh.indexOf(server)]!
-    return {
+    const machine = {
       name,
       ssh,
       ...(resolved.host !== typed.host.toLowerCase() && { host: resolved.host }),
@@ -273,5 +296,8 @@ function machinesOf(
       ...(endpoint && { endpoint }),
       disks: fit[at]!.erased.map(idOf),
     }
+    // An older Orlop refuses a folder with this key, so it is written only where no other key has the address.
+    const outside = known?.public ?? natAddressOf(facts.network, server.reachedAt)
+    return outside && outside !== publicAddress(machine) ? { ...machine, public: outside } : machine
   })
 }

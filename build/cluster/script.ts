@@ -15,6 +15,8 @@ export class Code {
   }
 }
 
+const FAILED = 'failed: '
+
 type Part = string | number | Code | readonly (string | Code)[]
 
 /** `sh` makes shell text in which every inserted value is quoted. A list of strings becomes words, one of code lines. */
@@ -65,6 +67,17 @@ ${new Code(`${statusName(key)}=$?`)}`
 /** `after` is a command of `sectionsScript` that runs only if an earlier section's has succeeded. */
 export function after(key: string, command: string): string {
   return `[ "$${statusName(key)}" = 0 ] && ${command}`
+}
+
+/** `orWhy` is a command of `sectionsScript` whose failure must not read as an empty answer. `whyFailed` finds it. */
+export function orWhy(command: string): string {
+  return `${command} || echo "${FAILED}$({ ${command}; } 2>&1 > /dev/null | head -n 1)"`
+}
+
+/** `whyFailed` returns what a command of `orWhy` has said when it failed, and undefined if it has not. */
+export function whyFailed(section: string | undefined): string | undefined {
+  const last = linesOf(section).at(-1)
+  return last?.startsWith(FAILED) ? last.slice(FAILED.length) : undefined
 }
 
 function statusName(key: string): string {

@@ -9,6 +9,7 @@ import { readYamlSettings } from '#lib/text/yaml-values.ts'
 import { addressFamily } from '../../daemons/cloudinit/source/address.ts'
 import { StrictObject } from '../rootfs/strict.ts'
 import { parseDestination } from './destination.ts'
+import { isPublic } from './network/addresses.ts'
 
 /** `DiskId` finds a disk again under another kernel, which may name it differently. */
 export interface DiskId {
@@ -31,6 +32,8 @@ export interface Machine {
   second?: string
   /** The address that a router forwards to it. */
   endpoint?: string
+  /** The address of its visitors, if no other key says it. The mesh does not use it. */
+  public?: string
   /** The disks that are erased. The first one gets the system. */
   disks: DiskId[]
   /** Absent until the machine has started from its disk. */
@@ -128,6 +131,7 @@ function decodeMachine(name: string, entry: StrictObject, file: string): Machine
     address: address('address'),
     ...(entry.has('second') && { second: address('second') }),
     ...(entry.has('endpoint') && { endpoint: address('endpoint') }),
+    ...(entry.has('public') && { public: address('public') }),
     disks: entry.objects('disks').map(decodeDisk),
     ...(entry.has('machine-id') && { machineId: entry.text('machine-id', MACHINE_ID, '32 hex digits') }),
   }
@@ -201,8 +205,12 @@ export function builderOf({ builder, updateServer }: Settings): string | undefin
 }
 
 /** `publicAddress` returns the address to which DNS should send a machine's visitors. */
-export function publicAddress({ address, second, endpoint }: Machine): string {
-  return endpoint ?? second ?? address
+export function publicAddress(machine: Machine): string {
+  const own = machine.public ?? machine.endpoint ?? machine.second ?? machine.address
+  if (machine.public !== undefined || isPublic(own)) return own
+  // Behind the NAT of AWS and its like, the server has only a private address, and the user has typed the public one.
+  const typed = machine.host ?? parseDestination(machine.ssh).host
+  return isPublic(typed) ? typed : own
 }
 
 /** `installed` returns the machines that have started from their disks. The others wait for `create` or `add`. */

@@ -70,6 +70,13 @@ export const LISTED: readonly Listed[] = [
     image: 'released',
     of: IMAGE,
   },
+  {
+    path: 'test/vm/drivers.test.ts',
+    needs: 'processes',
+    tier: 'long',
+    seconds: 60,
+    of: ['kernel-config', 'image', 'build/cluster/drivers.ts'],
+  },
   { path: 'test/cli/usage.test.ts', needs: 'processes', tier: 'ci', seconds: 15, of: ['build/cli'] },
   {
     path: 'test/cli/input.test.ts',

@@ -48,6 +48,13 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     multiple: true,
     actions: GROWING,
   },
+  'boots-from-disk': {
+    type: 'string',
+    value: 'NAME',
+    help: 'create, add: you have set this server to boot from the disk that gets Orlop; repeatable',
+    multiple: true,
+    actions: GROWING,
+  },
   erase: {
     type: 'string',
     value: 'ADDRESS',
@@ -62,6 +69,13 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     default: '15',
     actions: GROWING,
     isCautious: true,
+  },
+  'boot-wait': {
+    type: 'string',
+    value: 'MINUTES',
+    help: 'create, add: time that a server may take to start from its disk, before the others are spared',
+    default: '20',
+    actions: GROWING,
   },
   'dry-run': {
     type: 'boolean',

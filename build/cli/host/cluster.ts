@@ -16,7 +16,7 @@ import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
 import { Ssh } from '../../cluster/host/ssh.ts'
 import { update } from '../../cluster/host/update.ts'
-import { nameServers, readDiskWishes } from '../../cluster/names.ts'
+import { nameServers, readBootWishes, readDiskWishes } from '../../cluster/names.ts'
 import { installed, MACHINES_MAX, SETTINGS_FILE, type Settings } from '../../cluster/settings.ts'
 import { sshConfigOf } from '../../cluster/ssh-arguments.ts'
 import { statusLines, statusOf, statusScript } from '../../cluster/status.ts'
@@ -47,6 +47,7 @@ interface Action {
 
 const PAUSE_MS = 3000
 const WAY_BACK_MINUTES = { min: 2, max: 240 }
+const BOOT_WAIT_MINUTES = { min: 1, max: 240 }
 
 const ACTIONS: Record<string, Action> = {
   create: { effect: 'plans', operands: '[NAME=]DESTINATION...', run: create },
@@ -190,7 +191,11 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
       'add --deploy FILE',
     )
   const disks = parsed.all('disk')
-  asUsage('cluster', () => readDiskWishes(disks, nameServers(servers, session.folder.settings.machines)))
+  const bootSet = parsed.all('boots-from-disk')
+  asUsage('cluster', () => {
+    const named = nameServers(servers, session.folder.settings.machines)
+    return [readDiskWishes(disks, named), readBootWishes(bootSet, named)]
+  })
   const words =
     file === undefined
       ? undefined
@@ -199,6 +204,8 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
   await grow(session, {
     servers,
     disks,
+    bootSet,
+    bootWaitMs: parsed.count('boot-wait', BOOT_WAIT_MINUTES)! * 60_000,
     variant: parsed.text('variant'),
     keyFiles: parsed.all('ssh-key'),
     erase: parsed.all('erase'),
@@ -214,7 +221,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
   if (isDryRun || parsed.operands[0] !== 'create') return 0
   const status = words === undefined ? 0 : await deploy(session, words)
   if (status !== 0) return status
-  for (const line of [...(await dnsAdvice(session, routes)), ...(await unsetAdvice(session))])
+  for (const line of [...(await dnsAdvice(session, routes, parsed.rest)), ...(await unsetAdvice(session))])
     session.print(line)
   return 0
 }

@@ -69,20 +69,6 @@ t.test('a server that comes up as another machine is not erased', async t => {
   }
 })
 
-t.test('the others stay in memory if the first does not start from its disk', async t => {
-  const rig = fresh.copy()
-  const before = step => {
-    if (step !== 'core-01: restarting') return undefined
-    rig.world.at(1).boots++
-    return ''
-  }
-  t.match(
-    (await rig.type(`create ${erasing(1, 2)}`, { before })).error,
-    /core-01 has not come up from its disk/,
-  )
-  t.equal(rig.world.at(2).state, 'memory')
-})
-
 t.test('erasing takes the phrase, or --erase for each server', async t => {
   for (const flags of [
     '',
@@ -116,7 +102,7 @@ t.test('a dry run does not even make the folder', async t => {
 
 t.test('--disk chooses what is erased', async t => {
   const rig = fresh.copy()
-  await rig.must(`create ${erasing(1)} --disk core-01=sdb,sda`)
+  await rig.must(`create ${erasing(1)} --disk core-01=sdb,sda --boots-from-disk core-01`)
   t.strictSame(erased(rig.world), ['/dev/sdb /dev/sda', '', ''])
 })
 

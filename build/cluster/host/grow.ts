@@ -2,8 +2,10 @@
 
 import { UserError } from '#lib/errors.ts'
 import { gigabytes } from '../disks.ts'
+import { BUILD_TOOLS } from '../facts.ts'
 import { meansServer } from '../names.ts'
 import { counted, planLines } from '../plan-lines.ts'
+import { publicAddress } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { commonVersion } from '../versions.ts'
 import { BUILDER_NEEDS, type Builder, builderHere, builderOn, whyNotHere } from './builders.ts'
@@ -61,7 +63,8 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
     const members = answering(cluster).flatMap(({ machine, seen }) =>
       seen.secret === undefined ? [] : machine,
     )
-    await takeOver(session, targets, { version, members, wayBackMinutes: options.wayBackMinutes })
+    const { wayBackMinutes, bootWaitMs } = options
+    await takeOver(session, targets, { version, members, wayBackMinutes, bootWaitMs })
   }
   const finish = async (now: readonly Surveyed[]) => {
     const newcomers = targets.map(({ machine }) => machine)
@@ -109,10 +112,10 @@ async function ask(
   // A command with --erase that is typed again asks as little as it did the first time.
   if (erased.length === 0) return await confirmAtTerminal(session, isSure || words.length > 0)
   const unnamed = erased.filter(
-    one => !words.some(word => meansServer(word, one, one.address, one.second, one.endpoint)),
+    one => !words.some(word => meansServer(word, one, one.address, one.second, one.endpoint, one.public)),
   )
   if (unnamed.length === 0) return
-  const flags = unnamed.map(({ address }) => `--erase ${address}`).join(' ')
+  const flags = unnamed.map(one => `--erase ${publicAddress(one)}`).join(' ')
   await confirm(session, `erase ${counted(erased.length, 'server')}`, `to erase these disks, add ${flags}`)
 }
 
@@ -163,19 +166,23 @@ async function findRelease(
   return version
 }
 
-type Candidate = Pick<Found, 'name' | 'shell'> & { facts: Pick<Found['facts'], 'memoryBytes' | 'freeBytes'> }
+type Candidate = Pick<Found, 'name' | 'shell'> & {
+  facts: Pick<Found['facts'], 'memoryBytes' | 'freeBytes' | 'lacks'>
+}
 
 function bestBuilder(servers: readonly Candidate[]): Candidate | undefined {
   return servers
     .filter(
       ({ facts }) =>
-        facts.memoryBytes >= BUILDER_NEEDS.memoryBytes && facts.freeBytes >= BUILDER_NEEDS.freeBytes,
+        facts.memoryBytes >= BUILDER_NEEDS.memoryBytes &&
+        facts.freeBytes >= BUILDER_NEEDS.freeBytes &&
+        !facts.lacks?.some(name => BUILD_TOOLS.includes(name)),
     )
     .sort((a, b) => b.facts.memoryBytes - a.facts.memoryBytes)[0]
 }
 
 function noBuilder(): string {
-  return `this computer cannot build (${whyNotHere()}), and no server has 2 GiB of memory and ${gigabytes(BUILDER_NEEDS.freeBytes)} of free disk to do it`
+  return `this computer cannot build (${whyNotHere()}), and no server has 2 GiB of memory, ${gigabytes(BUILDER_NEEDS.freeBytes)} of free disk, and ${BUILD_TOOLS.join(' and ')} to do it`
 }
 
 /** `builderFor` returns this computer's builder if it has one, else that of the server with most memory. */

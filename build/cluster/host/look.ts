@@ -3,11 +3,12 @@
 import { UserError } from '#lib/errors.ts'
 import { inParallel } from '#lib/parallel.ts'
 import { type Facts, LOOK, readFacts } from '../facts.ts'
+import { WAY_AROUND } from '../refusals.ts'
 import type { Machine } from '../settings.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
 import { type Look, type Session, shown, until } from './session.ts'
 import { type Shell, Unreachable } from './shell.ts'
-import type { Asker } from './ssh.ts'
+import { type Asker, ifUnreachable } from './ssh.ts'
 
 export interface Found {
   name: string
@@ -21,14 +22,18 @@ export interface Found {
 /** A command that was killed may have left a server restarting or installing. Real hardware tests its memory first. */
 export const RESTART_MS_MAX = 1_200_000
 
+/** Each login as the old system's user may fail, and sshd and fail2ban count those. */
+const OLD_LOGIN_PAUSE_MS = 60_000
+
 /** `lookAtAll` returns the facts of the servers that let the user in, and a line for each other one. */
 export async function lookAtAll(
   session: Session,
   named: readonly { name: string; ssh: string }[],
+  restartMs = RESTART_MS_MAX,
 ): Promise<{ found: Found[]; refusals: string[] }> {
   const results = new Map<string, Found | Unreachable>()
   const attempt = async (server: { name: string; ssh: string }, asker?: Asker): Promise<void> => {
-    const result = await lookAt(session, server, asker).catch((error: unknown) => {
+    const result = await lookAt(session, server, restartMs, asker).catch((error: unknown) => {
       if (error instanceof Unreachable) return error
       throw error
     })
@@ -61,6 +66,7 @@ export async function lookAtAll(
 async function lookAt(
   session: Session,
   { name, ssh }: { name: string; ssh: string },
+  restartMs: number,
   asker?: Asker,
 ): Promise<Found> {
   const { folder, reach } = session
@@ -92,7 +98,7 @@ async function lookAt(
       throw error
     }
   }
-  return await until(session, RESTART_MS_MAX, look, why => new Unreachable(name, why))
+  return await until(session, restartMs, look, why => new Unreachable(name, why))
 }
 
 /** `factsOf` looks at a server as Orlop's user, with the host key of the folder. */
@@ -116,8 +122,14 @@ export async function untilOrlop(
   machine: Machine,
   wanted: { before: Facts; isOnDisk: boolean; limitMs: number; advice: string },
 ): Promise<Facts> {
+  let nextLoginAt = performance.now() + OLD_LOGIN_PAUSE_MS
   const look = async (): Promise<Look<Facts>> => {
     const result = await factsOf(session, machine)
+    const isStranger = result instanceof Unreachable ? result.isRefused : result.facts.orlop === undefined
+    if (isStranger && !wanted.isOnDisk && performance.now() >= nextLoginAt) {
+      nextLoginAt = performance.now() + OLD_LOGIN_PAUSE_MS
+      await needNoOldSystem(session, machine, wanted.before)
+    }
     if (result instanceof Unreachable) return { why: result.reason }
     const { orlop, bootId } = result.facts
     const isOwn = orlop?.identity?.id === session.folder.settings.id && orlop.identity.name === machine.name
@@ -130,4 +142,18 @@ export async function untilOrlop(
   const late = (why: string) =>
     new UserError(`${machine.name} has not come up ${where} (${why})`, wanted.advice)
   return await until(session, wanted.limitMs, look, late)
+}
+
+/** `needNoOldSystem` ends the wait for Orlop in memory if the server has started its old system instead. */
+async function needNoOldSystem({ reach }: Session, { name, ssh }: Machine, before: Facts): Promise<void> {
+  const shell = await reach.server(name, ssh).catch(ifUnreachable(undefined))
+  const said = await shell?.run(LOOK).catch(ifUnreachable(undefined))
+  await shell?.hangUp()
+  if (said === undefined) return
+  const { orlop, bootId, system } = readFacts(said)
+  if (orlop === undefined && bootId !== before.bootId)
+    throw new UserError(
+      `${name} has not come up from memory (it has restarted into ${system})`,
+      `its kexec does not work, or Orlop did not reach the network; check machines/${name}/, or ${WAY_AROUND}`,
+    )
 }

@@ -9,9 +9,10 @@ import { parseModuleRules } from '../../kernel/rules.ts'
 import { readVariant, VARIANTS } from '../../variants/host/read.ts'
 import { variantModules } from '../../variants/inputs.ts'
 import { distinct, type Login, parseLogins, without } from '../logins.ts'
-import { nameServers, readDiskWishes } from '../names.ts'
+import { nameServers, readBootWishes, readDiskWishes } from '../names.ts'
 import { bestOf, canBuild, whyNoBuilder } from '../order.ts'
 import { type Planned, planServers, type Server } from '../plan.ts'
+import type { Image } from '../refusals.ts'
 import { installed, SETTINGS_FILE, type Settings } from '../settings.ts'
 import { type Surveyed, speakerOf } from '../survey.ts'
 import { mistakesIn } from './configure.ts'
@@ -26,6 +27,10 @@ export interface Wishes {
   servers: readonly string[]
   /** `NAME=DISK[,DISK]…`. */
   disks: readonly string[]
+  /** The servers whose firmware the user has set to start the disk that gets Orlop. */
+  bootSet?: readonly string[]
+  /** The time that a server may take to start from its disk. */
+  bootWaitMs?: number | undefined
   variant?: string | undefined
   builder?: Settings['builder'] | undefined
   /** Files with public keys. */
@@ -53,8 +58,9 @@ export async function prepare(
   const { folder, reach } = session
   const named = nameServers(wishes.servers, folder.settings.machines)
   const disks = readDiskWishes(wishes.disks, named)
+  const bootSet = readBootWishes(wishes.bootSet ?? [], named)
   const given = await readKeyFiles(wishes.keyFiles)
-  const { found, refusals } = await lookAtAll(session, named)
+  const { found, refusals } = await lookAtAll(session, named, wishes.bootWaitMs)
   const cluster = await firstSurvey(session)
   needDescent(session, cluster)
   if (folder.history.length > 0 && speakerOf(cluster) === undefined) refusals.push(NO_MAJORITY)
@@ -71,17 +77,13 @@ export async function prepare(
         reachedAt: resolved.address,
         ownNetwork: folder.networkOf(name),
         namedDisks: disks.get(name) ?? [],
+        isBootSet: bootSet.includes(name),
       }
     }),
   )
   const ownBootId = (await readIfThere('/proc/sys/kernel/random/boot_id'))?.toString().trim()
-  const ground = {
-    settings: before,
-    trusted: await folder.trusted(),
-    modules: await modulesOf(session, before),
-    ownBootId,
-  }
-  const plan = planServers(servers, ground)
+  const image = await imageOf(session, before, cluster.length === 0)
+  const plan = planServers(servers, { ...image, trusted: await folder.trusted(), ownBootId })
   const planned = new Map(plan.planned.map(({ machine }) => [machine.name, machine]))
   const machines = [
     ...new Map([...before.machines.map(one => [one.name, one] as const), ...planned]).values(),
@@ -147,7 +149,8 @@ function chooseServer(
   const servers = planned.map(({ machine, facts }) => {
     // A machine that was reset has its system already.
     const diskBytes = machine.disks[0] ? machine.disks[0].size - SYSTEM_BYTES : facts.freeBytes
-    return { name: machine.name, room: { memoryBytes: facts.memoryBytes, diskBytes } }
+    const memoryBytes = facts.memoryBytes + (facts.crashBytes ?? 0)
+    return { name: machine.name, room: { memoryBytes, diskBytes } }
   })
   const best = servers.find(({ name, room }) => name === updateServer && canBuild(room)) ?? bestOf(servers)
   if (best !== undefined) return { updateServer: best.name }
@@ -199,6 +202,16 @@ async function chooseLogins(
     problems: lacking.map(
       ({ name, ssh }) => `${name} (${ssh}): ssh offers it no key of the cluster; load one with ssh-add`,
     ),
+  }
+}
+
+async function imageOf(session: Session, settings: Settings, isNew: boolean): Promise<Image> {
+  const { architecture: arch = DEFAULT_ARCH } = settings
+  const mayBeMetal = isNew && ARCHITECTURES[arch].hasBios
+  return {
+    settings,
+    modules: await modulesOf(session, settings),
+    metal: mayBeMetal ? await modulesOf(session, { ...settings, variant: 'metal' }) : undefined,
   }
 }
 

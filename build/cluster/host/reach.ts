@@ -7,16 +7,18 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Phase } from '#lib/apps/head.ts'
+import { isExampleHost, isPrivateHost } from '#lib/apps/ingress/hosts.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
 import { programFile } from '../../place.ts'
 import { splitSshWords } from '../../vm/machine/ssh-arguments.ts'
+import { isPublic } from '../network/addresses.ts'
 import { type Safeguards, unsetLines } from '../safeguards.ts'
 import { jsonOf, script, sh } from '../script.ts'
 import { APPS, SAFEGUARDS } from '../scripts/members.ts'
-import { installed, type Machine, publicAddress } from '../settings.ts'
+import { installed, type Machine, publicAddress, SETTINGS_FILE } from '../settings.ts'
 import { sshStandIn } from '../ssh-arguments.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
 import { type Look, type Session, shown, until } from './session.ts'
@@ -127,18 +129,34 @@ export async function whyNoDeploy(words: readonly string[]): Promise<string[]> {
   return status === 0 ? [] : [`--deploy: ${stderr.trim().replaceAll('\n', '\n    ')}`]
 }
 
-/** `dnsAdvice` returns a line for each host of these routes that does not lead to the cluster. */
-export async function dnsAdvice({ folder }: Session, routes: readonly string[]): Promise<string[]> {
-  const addresses = installed(folder.settings).map(publicAddress)
+/**
+ * `dnsAdvice` returns a line for each host of these routes that does not lead to the cluster.
+ *
+ * @param words the other flags of the deploy
+ */
+export async function dnsAdvice(
+  { folder }: Session,
+  routes: readonly string[],
+  words: readonly string[] = [],
+): Promise<string[]> {
+  const addresses = [...new Set(installed(folder.settings).map(publicAddress))]
   const hostsOf = (some: readonly string[]) =>
     new Set(some.flatMap(route => /^(?:https?:\/\/)?([^/=]+)[^=]*=./.exec(route)?.[1] ?? []))
   const secure = hostsOf(routes.filter(route => !route.startsWith('http://')))
+  const own = hostsOf(
+    words.flatMap((word, at) =>
+      words[at - 1] === '--certificate' ? word : word.split(/^--certificate=/).slice(1),
+    ),
+  )
   const lines = [...hostsOf(routes)].map(async host => {
     const found = RESERVED.test(host) ? [] : await resolve4(host).catch(() => [])
     if (found.some(address => addresses.includes(address))) return []
     const records = addresses.map(address => `A ${address}`).join(', ')
-    const next = secure.has(host) ? ' Its certificate follows within 15 minutes.' : ''
-    return `${host} does not point here yet: add ${records}.${next}`
+    const advice = `${host} does not point here yet: add ${records}.`
+    if (!addresses.every(isPublic) && !isPrivateHost(host))
+      return `${advice} The internet cannot reach a private address: if the provider shows a public one, use that, and write it as "public" into the machine's entry of ${SETTINGS_FILE}.`
+    const isOrdered = secure.has(host) && !own.has(host) && !isExampleHost(host)
+    return isOrdered ? `${advice} Its certificate follows within 15 minutes.` : advice
   })
   return (await Promise.all(lines)).flat()
 }

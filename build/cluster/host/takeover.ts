@@ -1,12 +1,14 @@
-// Jump, prove, install, restart. No disk is written before every server has passed the proof.
+// Jump, prove, install, restart. No disk is written before every server has passed the proof, and no server is erased
+// before the last one has started from its disk.
 
 import { join } from 'node:path'
-import { UserError } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
 import { releaseFolder } from '../../../update-engine/release/places.ts'
 import { bootOrder } from '../boot-order.ts'
+import { hasSystem } from '../disks.ts'
 import type { Facts } from '../facts.ts'
 import { findLogins } from '../logins.ts'
-import { disksAgain, type Planned } from '../plan.ts'
+import { disksAgain, isRescue, type Planned } from '../plan.ts'
 import {
   callScript,
   hearScript,
@@ -15,6 +17,7 @@ import {
   surroundingsScript,
   unreachablePairs,
 } from '../proof.ts'
+import { workPlaceOf } from '../refusals.ts'
 import { readSections } from '../script.ts'
 import {
   adoptScript,
@@ -26,8 +29,8 @@ import {
   RESTART,
   rehearseScript,
 } from '../scripts/install.ts'
-import { CLEAR_JUMP, JUMP, loadScript, ownFiles, PUT_OFF } from '../scripts/jump.ts'
-import { JOB_FOLDER, JUMP_FOLDER } from '../scripts/places.ts'
+import { clearScript, GO_BACK, jumpScript, loadScript, ownFiles, PUT_OFF } from '../scripts/jump.ts'
+import { JOB_FOLDER, jumpFolderIn, WORK_PLACE } from '../scripts/places.ts'
 import { MACHINE_ID, type Machine } from '../settings.ts'
 import { loginUserData } from '../user-data.ts'
 import { RESTART_MS_MAX, untilOrlop } from './look.ts'
@@ -44,6 +47,8 @@ export interface Takeover {
   /** The release for servers that still run their old systems. */
   version: string
   wayBackMinutes: number
+  /** The time that a server may take to start from its disk. By default `RESTART_MS_MAX`. */
+  bootWaitMs?: number | undefined
   /** Machines that run the mesh already, and must reach the new ones. */
   members: readonly Machine[]
 }
@@ -55,33 +60,52 @@ export async function takeOver(
   takeover: Takeover,
 ): Promise<void> {
   const erased = targets.filter(({ erased }) => erased.length > 0)
-  if (erased.length > 0) {
-    const period = takeover.wayBackMinutes
-    const outcome = `no disk was erased, and within ${period} minutes the servers restart into their old systems`
-    const inMemory = new Set<Shell>()
-    const putOff = () => {
-      for (const shell of inMemory) shell.run(PUT_OFF).catch(() => undefined)
-    }
-    // A timer that cannot be put off restarts the server, which the next step then reports.
-    const heartbeat = setInterval(putOff, (period * 60_000) / 4)
-    try {
-      const jobs = await sideBySide(erased, target => prepare(session, target, takeover, inMemory), outcome)
-      const listeners = targets.filter(
-        ({ machine }) => !takeover.members.some(({ name }) => name === machine.name),
-      )
-      await provePairs(session, listeners, takeover.members, outcome)
-      await sideBySide(jobs, ({ target, job }) => erase(session, target, job), 'type the command again')
-    } finally {
-      clearInterval(heartbeat)
-    }
+  const period = takeover.wayBackMinutes
+  const outcome = `no disk was erased, and within ${period} minutes the servers restart into their old systems`
+  const inMemory = new Map<Target, Shell>()
+  const putOff = () => {
+    for (const shell of inMemory.values()) shell.run(PUT_OFF).catch(() => undefined)
   }
-  // If the first one does not start from its disk, the others still run from memory, where they can be mended.
-  const first = targets.slice(
-    0,
-    targets.findIndex(({ stage }) => stage !== 'installed' && stage !== 'spare') + 1,
-  )
-  for (const group of [first, targets.slice(first.length)])
-    await sideBySide(group, target => restart(session, target), 'type the command again')
+  // A timer that cannot be put off restarts the server, which the next step then reports.
+  const heartbeat = setInterval(putOff, (period * 60_000) / 4)
+  try {
+    const jobs = await sideBySide(erased, target => prepare(session, target, takeover, inMemory), outcome)
+    const listeners = targets.filter(
+      ({ machine }) => !takeover.members.some(({ name }) => name === machine.name),
+    )
+    if (erased.length > 0) await provePairs(session, listeners, takeover.members, outcome)
+    // Only a restart shows that the firmware starts the disk. Servers whose old systems are gone already try it first.
+    const hasWayBack = (target: Target) => erased.includes(target) && !target.facts.orlop?.erasing.length
+    const waiting = targets.toSorted((a, b) => Number(hasWayBack(a)) - Number(hasWayBack(b)))
+    for (let target = waiting.shift(); target !== undefined; target = waiting.shift()) {
+      inMemory.delete(target)
+      try {
+        if (erased.includes(target)) await erase(session, target, jobs[erased.indexOf(target)]!)
+        await restart(session, target, takeover)
+      } catch (error) {
+        if (describeFailure(error) === undefined) throw error
+        refuse([describeFailure(error)!], await sendBack(waiting.filter(hasWayBack), inMemory, period))
+      }
+    }
+  } finally {
+    clearInterval(heartbeat)
+  }
+}
+
+/** `sendBack` restarts the servers that wait in memory, and returns what became of them. */
+async function sendBack(
+  spared: readonly Target[],
+  inMemory: ReadonlyMap<Target, Shell>,
+  wayBackMinutes: number,
+): Promise<string> {
+  if (spared.length === 0) return 'type the command again'
+  const results = await Promise.allSettled(spared.map(target => inMemory.get(target)?.run(GO_BACK)))
+  const isOne = spared.length === 1
+  const when = results.some(({ status }) => status === 'rejected') ? ` within ${wayBackMinutes} minutes` : ''
+  const goes = isOne ? 'restarts into its old system' : 'restart into their old systems'
+  const back = spared.some(target => inMemory.has(target)) ? `, and ${goes}${when}` : ''
+  const names = spared.map(({ machine }) => machine.name).join(', ')
+  return `${names} ${isOne ? 'was' : 'were'} not erased${back}; type the command again`
 }
 
 /** `prepare` brings a server into memory, and has it prove all that it can prove alone. */
@@ -89,15 +113,15 @@ async function prepare(
   session: Session,
   target: Target,
   takeover: Takeover,
-  inMemory: Set<Shell>,
-): Promise<{ target: Target; job: Job }> {
+  inMemory: Map<Target, Shell>,
+): Promise<Job> {
   const { folder, releases, progress } = session
   const { machine, stage } = target
   const { name } = machine
   const facts = stage === 'foreign' ? await jump(session, target, takeover) : target.facts
   const shell = await session.reach.machine(machine)
   if (stage !== 'disc') {
-    inMemory.add(shell)
+    inMemory.set(target, shell)
     if (stage === 'memory') await shell.run(PUT_OFF).catch(() => undefined)
   }
   const disks = disksAgain(machine, facts)
@@ -121,7 +145,7 @@ async function prepare(
     const problems = surroundingProblems(name, sections, Date.now())
     if (problems.length > 0) throw new UserError(problems.join('; '))
   })
-  return { target, job }
+  return job
 }
 
 async function jump(session: Session, target: Target, { version, wayBackMinutes }: Takeover): Promise<Facts> {
@@ -131,18 +155,19 @@ async function jump(session: Session, target: Target, { version, wayBackMinutes 
   const [release, kit] = [releaseFolder(version, arch), kitFolder(version)].map(path =>
     join(releases.path, path),
   ) as [string, string]
+  const place = jumpFolderIn(workPlaceOf(target.facts) ?? WORK_PLACE)
   const cargo = [
-    { there: `${JUMP_FOLDER}/tools.tar`, here: [join(kit, 'tools.tar')] },
-    { there: `${JUMP_FOLDER}/vmlinuz`, here: [join(release, 'vmlinuz')] },
+    { there: `${place}/tools.tar`, here: [join(kit, 'tools.tar')] },
+    { there: `${place}/vmlinuz`, here: [join(release, 'vmlinuz')] },
     {
-      there: `${JUMP_FOLDER}/initrd`,
+      there: `${place}/initrd`,
       here: [join(kit, 'initrd.head'), join(release, 'root.img'), join(kit, 'initrd.tail')],
     },
   ]
-  await shell.run(CLEAR_JUMP)
+  await shell.run(clearScript(place))
   await send(shell, cargo, `${machine.name}: sending release ${version}`, progress)
   return await shown(session, `${machine.name}: starting Orlop from memory`, async () => {
-    const load = loadScript(target, { id, arch, logins: folder.logins, wayBackMinutes })
+    const load = loadScript(target, { id, arch, logins: folder.logins, wayBackMinutes }, place)
     const said = await shell.run(load).catch((error: unknown) => {
       if (!(error instanceof UserError) || error instanceof Unreachable) throw error
       throw new UserError(
@@ -153,7 +178,7 @@ async function jump(session: Session, target: Target, { version, wayBackMinutes 
     const [hostKey] = findLogins(said)
     if (hostKey === undefined) throw new UserError(`${machine.name} has shown no host key`)
     await folder.setHostKey(machine.name, hostKey.key)
-    await shell.run(JUMP).catch(ifUnreachable(''))
+    await shell.run(jumpScript(place)).catch(ifUnreachable(''))
     await shell.hangUp()
     const advice = `check machines/${machine.name}/; if the old system does not come back, its kernel hangs: press the provider's reset button`
     // The wait ends before the old system is back, whose sshd would count each attempt against this computer.
@@ -211,8 +236,8 @@ async function erase(session: Session, { machine }: Target, job: Job): Promise<v
   )
 }
 
-async function restart(session: Session, target: Target): Promise<void> {
-  const { folder, reach } = session
+async function restart(session: Session, target: Target, { bootWaitMs }: Takeover): Promise<void> {
+  const { folder, reach, progress } = session
   const { machine, stage } = target
   const shell = await reach.machine(machine)
   let { facts } = target
@@ -221,8 +246,12 @@ async function restart(session: Session, target: Target): Promise<void> {
     if (facts.isUefi) await addBootEntry(session, machine, shell)
     await shell.run(RESTART).catch(ifUnreachable(''))
     await shell.hangUp()
-    const advice = 'take out the disc or end the rescue mode, so that it starts from its disk'
-    const wanted = { before: facts, isOnDisk: true, limitMs: RESTART_MS_MAX, advice }
+    const step = stepOfUser(target)
+    if (step !== undefined) progress.note(`${machine.name} has Orlop on its disk. Now ${step}.`)
+    const look =
+      'look at its console at the provider, and set it to boot from its disk; see docs/providers.md'
+    const advice = step ?? look
+    const wanted = { before: facts, isOnDisk: true, limitMs: bootWaitMs ?? RESTART_MS_MAX, advice }
     facts = await shown(session, `${machine.name}: starting from its disk`, () =>
       untilOrlop(session, machine, wanted),
     )
@@ -233,6 +262,18 @@ async function restart(session: Session, target: Target): Promise<void> {
     one.name === machine.name ? { ...one, machineId } : one,
   )
   await folder.setSettings({ ...folder.settings, machines })
+}
+
+/** `stepOfUser` says what only the user can do, so that a server starts its disk and not the system that it was found in. */
+function stepOfUser({ machine, stage, facts }: Target): string | undefined {
+  if (stage === 'disc') return 'take out the disc, so that it starts from its disk'
+  const own = disksAgain(machine, facts) ?? []
+  const others = facts.disks.filter(disk => !own.includes(disk))
+  const mayBeRescued =
+    stage === 'foreign'
+      ? isRescue(facts) || others.some(({ mounts }) => mounts.includes('/'))
+      : others.some(hasSystem)
+  return mayBeRescued ? 'end the rescue mode at the provider, if it lasts beyond a restart' : undefined
 }
 
 /** Most firmware finds the disk without an entry, so a failure here is only told. */

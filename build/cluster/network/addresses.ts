@@ -30,15 +30,24 @@ export function chooseAddresses(
     // Servers that are each behind a NAT of their own may all have one source, which then names none of them.
     const isUnique =
       servers.filter(other => other.network.source === source).length === 1 && !existing.includes(source)
-    const isPublic = addressFamily(reachedAt) === 4 && !isIn(reachedAt, [...PRIVATE, ...LOCAL])
-    const isBehindNat =
-      isPublic && reachedAt !== source && !network.addresses.some(own => own.address === reachedAt)
+    const isBehindNat = natAddressOf(network, reachedAt) !== undefined
     return {
       address,
       ...(address !== source && isUnique && { second: source }),
       ...(isBehindNat && (shared === undefined || isAlone) && { endpoint: reachedAt }),
     }
   })
+}
+
+/** `isPublic` tells whether a text is an IPv4 address that the internet can reach. */
+export function isPublic(address: string): boolean {
+  return addressFamily(address) === 4 && !isIn(address, [...PRIVATE, ...LOCAL])
+}
+
+/** `natAddressOf` returns the public address by which a server was reached, if the server itself does not have it. */
+export function natAddressOf({ source, addresses }: Network, reachedAt = ''): string | undefined {
+  const isOwn = reachedAt === source || addresses.some(({ address }) => address === reachedAt)
+  return isPublic(reachedAt) && !isOwn ? reachedAt : undefined
 }
 
 /** The private addresses of a server, best first: those of a private card, then the source, then those beside it. */

@@ -46,6 +46,14 @@ export interface Network {
   cards: string[]
 }
 
+/** `OwnAddress` is an address of a server, with the cards that it stands on, and whether Orlop will have it too. */
+export interface OwnAddress {
+  address: string
+  link: string
+  cards: string[]
+  isKept: boolean
+}
+
 /** Default routes stay below networkd's 1024 for DHCP, so that a card that is added later does not take them over. */
 const MAX_DEFAULT_METRIC = 1000
 const MAX_MESSAGE_CHARS = 200
@@ -80,9 +88,7 @@ export function readNetwork(sections: Readonly<Record<string, string>>): Network
         .filter(({ family }) => family === 4)
         .map(({ address, bits }) => ({ address, bits, reaches }))
     }),
-    cards: [...new Set(counted.flatMap(link => stackOf(link, links)))]
-      .filter(({ kind, name }) => kind === 'card' && PLAIN_NAME.test(name))
-      .map(({ name }) => name),
+    cards: cardsOf(counted, links),
   }
   const servers = nameServersOf(report, routes, carried)
   const interfaces = kept.map(link => {
@@ -105,6 +111,28 @@ export function readNetwork(sections: Readonly<Record<string, string>>): Network
     refusals: printable(found.refusals),
     warnings: printable(found.warnings),
   }
+}
+
+function cardsOf(tops: readonly Link[], links: readonly Link[]): string[] {
+  return [...new Set(tops.flatMap(link => stackOf(link, links)))]
+    .filter(({ kind, name }) => kind === 'card' && PLAIN_NAME.test(name))
+    .map(({ name }) => name)
+}
+
+/** `readOwnAddresses` lists all addresses, also those of tunnels. It takes the input and the result of `readNetwork`. */
+export function readOwnAddresses(
+  sections: Readonly<Record<string, string>>,
+  { keeps }: Network,
+): OwnAddress[] {
+  const { links } = parseReport(sections)
+  const kept = new Set(keeps.map(line => line.split('/')[0]))
+  return links.flatMap(link => {
+    const place = {
+      link: printable([link.name])[0]!,
+      cards: cardsOf(link.addresses.length > 0 ? [link] : [], links),
+    }
+    return link.addresses.map(({ address }) => ({ address, ...place, isKept: kept.has(address) }))
+  })
 }
 
 /** The main table, best first. IPv4 default routes get distinct metrics: among equals the card that is up first wins. */

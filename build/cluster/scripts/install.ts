@@ -59,6 +59,7 @@ for part in $(lsblk -nrpo PARTLABEL,NAME ${paths} | sed -n 's/^STATE //p'); do
   done
 done
 [ ! -e ${`/etc/systemd/system/${WAY_BACK_TIMER}`} ] || systemctl stop ${WAY_BACK_TIMER}
+lsblk -nro PARTUUID ${paths} >> erased-partitions
 printf '%s\\n' ${job.disks} > erasing
 ${stopArrays(job)}
 # udev would assemble an array again from the members that are left.
@@ -84,7 +85,7 @@ systemd-run --quiet --wait --collect --same-dir --unit ${INSTALL_UNIT} \\
   )
 }
 
-/** `bootEntryScript` prints the ESP's UUID, those of all partitions, and the firmware's entries. */
+/** `bootEntryScript` prints the ESP's UUID, those of all partitions, the firmware's entries, and the erased partitions. */
 export function bootEntryScript(arch: Arch = DEFAULT_ARCH): Script {
   const program = `/${efiProgram(arch)}`.replaceAll('/', '\\')
   return script(
@@ -96,7 +97,8 @@ ${toolOf(JOB_FOLDER, 'efibootmgr')} -v | grep -qiF "GPT,$esp" ||
   ${toolOf(JOB_FOLDER, 'efibootmgr')} -q -C -d "$disk" -p ${ESP_NUMBER} -L Orlop -l ${program}
 echo "$esp"
 lsblk -nro PARTUUID | xargs
-${toolOf(JOB_FOLDER, 'efibootmgr')} -v`,
+${toolOf(JOB_FOLDER, 'efibootmgr')} -v
+[ ! -e erased-partitions ] || xargs echo Erased: < erased-partitions`,
   )
 }
 

@@ -2,7 +2,9 @@
 
 /** The old system gets kernel and initrd here: on its disk, because loading them takes twice their size in memory. */
 export const WORK_PLACE = '/var/tmp'
-export const JUMP_FOLDER = `${WORK_PLACE}/orlop-jump`
+/** The later ones serve where /var/tmp is full, or forbids programs. */
+export const WORK_PLACES = [WORK_PLACE, '/var/lib', '/root', '/opt', '/tmp']
+export const JUMP_FOLDER = jumpFolderIn(WORK_PLACE)
 /** The files of the installation, while Orlop runs from memory. */
 export const JOB_FOLDER = '/run/orlop-cluster'
 export const INSTALL_UNIT = 'orlop-cluster-install.service'
@@ -25,3 +27,8 @@ export const STORED_ROOT = `${AGENT_FOLDER}/root.json`
 export const IMAGE_ROOT = '/usr/share/orlop/root.json'
 export const BUILDER_FOLDER = '/var/lib/orlop-builder'
 export const RELEASES_FOLDER = '/var/lib/update-server/releases'
+
+/** `jumpFolderIn` returns our folder in one of `WORK_PLACES`. */
+export function jumpFolderIn(place: string): string {
+  return `${place}/orlop-jump`
+}

@@ -41,7 +41,9 @@ export function debian(address: string, more: Record<string, unknown> = {}): Rec
     memory: 'MemTotal: 4000000 kB',
     free: '/dev/sda1 78000000 1900000 70000000 3% /',
     used: '/dev/sda1 78000000 1900000 70000000 3% /',
+    usage: '/dev/sda1 78000000 1900000 70000000 3% /',
     virtual: 'yes',
+    cmdline: 'BOOT_IMAGE=/boot/vmlinuz ro',
     kexec: '0',
     disks: {
       blockdevices: [disk('sda', {}, { fstype: 'ext4' }), disk('sdb', {}, { fstype: 'xfs', label: 'data' })],
