@@ -130,7 +130,10 @@ export class VirtualBox {
       const minutes = ((performance.now() - begun) / 60_000).toFixed(1)
       for (; told < markers.length; told++) console.log(`# ${minutes} min: ${JSON.stringify(markers[told])}`)
       if (markers.some(marker => marker.kind === kind)) return markers
-      if (end !== undefined) throw new Error(`${name} has ended: ${end.stdout}${end.stderr}\n${text}`)
+      if (end !== undefined) {
+        const errors = await this.type(`grep -i error 'VirtualBox VMs/${name}/Logs/VBox.log' || :`)
+        throw new Error(`${name} has ended: ${end.stderr}${errors.stdout}${text}`)
+      }
       if (markers.some(marker => marker.kind === 'failed'))
         throw new Error(`${name} failed to boot:\n${text}`)
       if (performance.now() - begun > timeoutMs)
