@@ -5,12 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { NAME_SERVER } from './lib/addresses.ts'
 import { NO_BUILDER, Operator, openSite } from './lib/operator.ts'
-import { eventually, inOrder, killInEach, siteFile } from './lib/steps.ts'
-
-/** All that an old system has, apart from what each boot writes. */
-const FILES =
-  'cd / && find boot etc root srv usr/bin var/tmp -xdev -type f | sort | xargs sha256sum | sha256sum'
-const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
+import { BOOT_ID, eventually, FILES, inOrder, killInEach, siteFile } from './lib/steps.ts'
 
 t.setTimeout(0)
 

@@ -4,9 +4,8 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { NO_BUILDER, Operator, openSite } from './lib/operator.ts'
-import { eventually, inOrder } from './lib/steps.ts'
+import { BOOT_ID, eventually, inOrder } from './lib/steps.ts'
 
-const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
 /** It is slow, so that a login which does not wait for it always gets in. */
 const DROP_SSH = `coreos:
   units:

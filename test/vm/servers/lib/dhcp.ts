@@ -21,7 +21,7 @@ export function answerDhcp(link: Link, packet: Buffer): Buffer | undefined {
     return undefined
   const asked = typeOf(request)
   if (asked !== Type.DISCOVER && asked !== Type.REQUEST) return undefined
-  const [address, gateway] = [parseIpv4(link.address)!, parseIpv4(link.gateway)!]
+  const [address, gateway] = [parseIpv4(link.ownAddress)!, parseIpv4(link.gateway)!]
   const payload = Buffer.alloc(MESSAGE_BYTES)
   request.copy(payload, 0, 0, OPTIONS_AT)
   payload[0] = BOOTREPLY

@@ -10,31 +10,50 @@ import { derivedUuid } from '../../../../build/disk/uuid.ts'
 import type { Tools } from '../../../../build/tools/host/tools.ts'
 import { comma } from '../../../../build/vm/machine/arguments.ts'
 import type { Laboratory } from '../../lib/image.ts'
-import { ARRAY_UUID, installDebian, ROOT_MIB } from './debian.ts'
+import { ARRAY_UUID, BOOT_MIB, installDebian, ROOT_MIB, type Suite } from './debian.ts'
+import { physicalVolumeHead } from './lvm.ts'
 
-export type RootKind = 'plain' | 'md'
+export type RootKind = 'plain' | 'md' | 'lvm' | 'split'
 
 const MIB = 2 ** 20
 const MIB_SECTORS = MIB / SECTOR
 export const DISK_BYTES = 8192 * MIB
 const DATA_DISK = '64M'
 
-/** A member of the array has its superblock in the first MiB of the root partition. */
+/** The array and the physical volume have their metadata in the first MiB of the root partition. */
 const PARTITIONS = {
   bios: { type: '21686148-6449-6E6F-744E-656564454649', startMib: 1, sizeMib: 1 },
   esp: { type: 'C12A7328-F81F-11D2-BA4B-00A0C93EC93B', startMib: 2, sizeMib: 126 },
   plain: { type: '0FC63DAF-8483-4772-8E79-3D69D8477DE4', startMib: 128, sizeMib: ROOT_MIB },
   md: { type: 'A19D880F-05FC-4D3B-A006-743F0F84911E', startMib: 128, sizeMib: 1 + ROOT_MIB },
+  lvm: { type: 'E6D6D379-F507-44C2-A23C-238F2A3DF928', startMib: 128, sizeMib: 1 + ROOT_MIB },
+  boot: { type: '0FC63DAF-8483-4772-8E79-3D69D8477DE4', startMib: 128, sizeMib: BOOT_MIB },
 }
 const SUPERBLOCK_SECTOR = 8
 
+interface Disk {
+  /** The last one holds a file system of Debian. */
+  partitions: readonly (keyof typeof PARTITIONS)[]
+  /** The image of GRUB that a BIOS starts from this disk. */
+  grub?: string
+}
+
+const MEMBER: Disk = { partitions: ['bios', 'esp', 'md'], grub: 'md.img' }
+const LAYOUTS: Record<RootKind, readonly Disk[]> = {
+  plain: [{ partitions: ['bios', 'esp', 'plain'], grub: 'plain.img' }],
+  md: [MEMBER, MEMBER],
+  lvm: [{ partitions: ['bios', 'esp', 'lvm'], grub: 'lvm.img' }],
+  split: [{ partitions: ['bios', 'esp', 'boot'], grub: 'split.img' }, { partitions: ['plain'] }],
+}
+
 /** `systemDisks` returns the raw disks of a server. They are in the cache, so a server needs overlays. */
-export async function systemDisks(laboratory: Laboratory, kind: RootKind): Promise<string[]> {
-  const debian = await installDebian(laboratory)
+export async function systemDisks(laboratory: Laboratory, kind: RootKind, suite?: Suite): Promise<string[]> {
+  const debian = await installDebian(laboratory, suite)
   const key = createHash('sha256')
     .update(`${basename(debian)} ${kind}`)
     .update(await readFile(import.meta.filename))
-  const names = kind === 'md' ? ['0.raw', '1.raw'] : ['0.raw']
+    .update(physicalVolumeHead(ROOT_MIB))
+  const names = LAYOUTS[kind].map((_, index) => `${index}.raw`)
   const folder = await laboratory.cache.entry('debian-disks', key.digest('hex'), async path => {
     await mkdir(path)
     for (const [index, name] of names.entries())
@@ -59,34 +78,39 @@ async function writeDisk(
   index: number,
 ) {
   const { tools, arch } = laboratory
-  const partitions = (['bios', 'esp', kind] as const).map(name => {
+  const { partitions: names, grub } = LAYOUTS[kind][index]!
+  const [last, seed] = [names.at(-1)!, `${basename(debian)} ${kind} ${index}`]
+  const partitions = names.map(name => {
     const { type, startMib, sizeMib } = PARTITIONS[name]
     const [firstLba, lastLba] = [startMib * MIB_SECTORS, (startMib + sizeMib) * MIB_SECTORS - 1]
-    return { type, uuid: derivedUuid(`${kind} ${index}`, name), name: '', firstLba, lastLba, attributes: 0n }
+    return { type, uuid: derivedUuid(seed, name), name: '', firstLba, lastLba, attributes: 0n }
   })
-  const diskUuid = derivedUuid(`${kind} ${index}`, 'disk')
+  const diskUuid = derivedUuid(seed, 'disk')
   const table = encodeGpt({ diskUuid, sectors: DISK_BYTES / SECTOR, partitions })
-  const { bootCode, core } = ARCHITECTURES[arch].hasBios
-    ? placeBiosGrub(
-        { boot: await readFile(join(debian, 'boot.img')), core: await readFile(join(debian, `${kind}.img`)) },
-        partitions[0]!.firstLba,
-        MIB_SECTORS,
-      )
-    : { bootCode: Buffer.alloc(SECTOR - table.mbrTail.length), core: Buffer.alloc(0) }
-  const rootStart = PARTITIONS[kind].startMib * MIB
+  const { bootCode, core } =
+    ARCHITECTURES[arch].hasBios && grub !== undefined
+      ? placeBiosGrub(
+          { boot: await readFile(join(debian, 'boot.img')), core: await readFile(join(debian, grub)) },
+          partitions[0]!.firstLba,
+          MIB_SECTORS,
+        )
+      : { bootCode: Buffer.alloc(SECTOR - table.mbrTail.length), core: Buffer.alloc(0) }
+  const rootStart = PARTITIONS[last].startMib * MIB
   const pieces: [number, Uint8Array][] = [
     [0, Buffer.concat([bootCode, table.mbrTail, table.primary])],
     [PARTITIONS.bios.startMib * MIB, core],
     [DISK_BYTES - table.backup.length, table.backup],
   ]
   if (kind === 'md') pieces.push([rootStart + SUPERBLOCK_SECTOR * SECTOR, mirrorSuperblock(index)])
+  if (kind === 'lvm') pieces.push([rootStart, physicalVolumeHead(ROOT_MIB)])
   {
     await using file = await open(path, 'w')
     for (const [at, bytes] of pieces) await file.write(bytes, 0, bytes.length, at)
   }
-  const target = `driver=raw,offset=${rootStart + (kind === 'md' ? MIB : 0)},file.filename=${comma(path)}`
+  const target = `driver=raw,offset=${rootStart + (kind === 'md' || kind === 'lvm' ? MIB : 0)},file.filename=${comma(path)}`
   const sparsely = ['-n', '--target-is-zero', '--target-image-opts']
-  await tools.run('qemu-img', ['convert', '-f', 'raw', ...sparsely, join(debian, 'root.ext4'), target])
+  const content = join(debian, last === 'boot' ? 'boot.ext4' : 'root.ext4')
+  await tools.run('qemu-img', ['convert', '-f', 'raw', ...sparsely, content, target])
   if (kind === 'plain') await writeEsp(laboratory, debian, path)
 }
 

@@ -65,6 +65,7 @@ export class Operator {
   readonly env: NodeJS.ProcessEnv
   readonly #name: string
   readonly #command: string
+  readonly #watchers = new Map<RegExp, () => void>()
 
   private constructor(name: string, user: User, command: string, env: NodeJS.ProcessEnv) {
     this.#name = name
@@ -132,6 +133,7 @@ export class Operator {
     terminal.onData(data => {
       const parts = (open + data).split('\n')
       if (kill?.at.test(open + data)) killer ??= setTimeout(() => process.kill(-pid, 'SIGKILL'), kill.afterMs)
+      for (const [words, tell] of this.#watchers) if (words.test(open + data)) tell()
       open = parts.pop()!.split(ERASE).at(-1)!
       for (const part of parts) {
         const line = stripVTControlCharacters(part.split(ERASE).at(-1)!).trimEnd()
@@ -144,6 +146,12 @@ export class Operator {
     clearTimeout(killer)
     if (status !== 0) console.log(`#   status ${status}`)
     return { status, text: lines.join('\n') }
+  }
+
+  /** Waits until the screen of a command shows these words, be it only in a line of progress. */
+  async sees(words: RegExp): Promise<void> {
+    await new Promise<void>(tell => this.#watchers.set(words, tell))
+    this.#watchers.delete(words)
   }
 
   /** Types a line of shell, in which `orlop` is the installed command, and answers its questions. */

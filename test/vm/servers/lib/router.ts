@@ -8,6 +8,7 @@ import { EtherType, encodeEthernet } from '../../../../build/vm/switch/station/e
 import { answerFrame, STATION_MAC } from '../../../../build/vm/switch/station/station.ts'
 import { type Link, NAME_SERVER, SERVICES, USER_COMPUTER } from './addresses.ts'
 import { answerDhcp } from './dhcp.ts'
+import { translate } from './nat.ts'
 
 /** Frames for a port that has more than this waiting are dropped. */
 const QUEUE_BYTES_MAX = 4 * 2 ** 20
@@ -20,6 +21,8 @@ const UPLINK_MAC = 0x5255 * 2 ** 32 + parseIpv4(USER_COMPUTER)!
 interface Port {
   mac: number
   socket?: Socket
+  /** A server's public address, and the one that it has itself. */
+  nat?: { outside: number; inside: number }
 }
 
 /** `NoNames` answers NXDOMAIN to every query. */
@@ -35,26 +38,33 @@ class NoNames extends NameTable {
  */
 export class Router {
   readonly #servers: Port[] = []
+  readonly #secondCards: Port[] = []
   readonly #routes = new Map<number, Port>()
   readonly #names = new NoNames('hoster.test', NAME_SERVER_ADDRESS)
   readonly #endings = new DisposableStack()
 
   /** `addServer` listens at `path` for a server's `-netdev stream`. */
   async addServer(path: string, link: Link): Promise<void> {
-    const port = { mac: parseMac(link.mac)! }
+    const nat = { outside: parseIpv4(link.address)!, inside: parseIpv4(link.ownAddress)! }
+    const port = { mac: parseMac(link.mac)!, ...(link.network === 'nat' && { nat }) }
     const gateway = parseIpv4(link.gateway)!
     this.#servers.push(port)
     this.#routes.set(parseIpv4(link.address)!, port)
     await this.#listen(path, port, frame => {
       const isIpv4 = frame.readUInt16BE(2 * MAC_BYTES) === EtherType.IPV4
-      const lease = isIpv4 && link.network === 'dhcp' && answerDhcp(link, frame.subarray(ETHERNET_BYTES))
+      const lease = isIpv4 && link.network !== 'static' && answerDhcp(link, frame.subarray(ETHERNET_BYTES))
       if (lease) return send(port, lease)
-      const destination = readMac(frame, 0)
-      if (isIpv4 && destination === STATION_MAC) return this.#route(port, frame, gateway)
+      if (isIpv4 && readMac(frame, 0) === STATION_MAC) return this.#route(port, frame, gateway)
       send(port, this.#answer(gateway, frame))
-      for (const other of this.#servers)
-        if (other !== port && (isGroup(frame, 0) || other.mac === destination)) send(other, frame)
+      switchFrame(port, this.#servers, frame)
     })
+  }
+
+  /** `addSecondCard` listens at `path` for a card in the private network. */
+  async addSecondCard(path: string, link: Link): Promise<void> {
+    const port = { mac: parseMac(link.second.mac)! }
+    this.#secondCards.push(port)
+    await this.#listen(path, port, frame => switchFrame(port, this.#secondCards, frame))
   }
 
   /** `addUplink` listens at `path` for the user network, to which every server seems to be a neighbour. */
@@ -80,6 +90,8 @@ export class Router {
     if (address === gateway || address === NAME_SERVER_ADDRESS) send(from, this.#answer(address, frame))
     const to = this.#routes.get(address)
     if (to === undefined) return
+    if (from.nat) translate(frame, 'source', from.nat.outside)
+    if (to.nat) translate(frame, 'destination', to.nat.inside)
     frame.writeUIntBE(to.mac, 0, MAC_BYTES)
     frame.writeUIntBE(STATION_MAC, MAC_BYTES, MAC_BYTES)
     send(to, frame)
@@ -99,6 +111,11 @@ export class Router {
     this.#endings.defer(() => void server.close())
     await once(server.listen(path), 'listening')
   }
+}
+
+function switchFrame(from: Port, ports: readonly Port[], frame: Buffer): void {
+  for (const to of ports)
+    if (to !== from && (isGroup(frame, 0) || to.mac === readMac(frame, 0))) send(to, frame)
 }
 
 function send({ socket }: Port, frame: Buffer | undefined): void {

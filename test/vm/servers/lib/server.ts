@@ -10,9 +10,9 @@ import { type Accelerator, chooseAcceleration } from '../../../../build/vm/machi
 import { longSliceArguments } from '../../../../build/vm/machine/slices.ts'
 import type { Laboratory } from '../../lib/image.ts'
 import type { Link } from './addresses.ts'
-import { SETUP_FILE } from './debian.ts'
+import { installDebian, kernelWords, SETUP_FILE } from './debian.ts'
 import { DISK_BYTES, systemDisks, writeDataDisk } from './disks.ts'
-import { CARD_SLOT, type Order, SUDO_PASSWORD, setupScript } from './order.ts'
+import { CARD_SLOT, type Order, SECOND_CARD_SLOT, SUDO_PASSWORD, setupScript } from './order.ts'
 import { Qemu } from './qemu.ts'
 import type { Router } from './router.ts'
 import { LOOPBACK, type ServerPort, type Uplink } from './uplink.ts'
@@ -45,6 +45,8 @@ export class Server {
   readonly #order: Order
   readonly #folder: string
   #words: string[] = []
+  /** The words that attach the disk of the rescue system, while that mode lasts. */
+  #rescue: string[] = []
   #qemu: Qemu | undefined
 
   private constructor(hall: Hall, name: string, link: Link, order: Order) {
@@ -61,17 +63,25 @@ export class Server {
 
   /** `install` prepares a server, and leaves its power off. */
   static async install(hall: Hall, name: string, link: Link, order: Order): Promise<Server> {
-    if (order.root === 'md' && order.firmware === 'uefi') throw new Error(`${name}: a root on md needs BIOS`)
+    if ((order.root ?? 'plain') !== 'plain' && order.firmware === 'uefi')
+      throw new Error(`${name}: the root ${order.root} needs BIOS`)
     const server = new Server(hall, name, link, order)
     const { arch, host } = hall.laboratory
     const { accelerator } = await chooseAcceleration(host.programs, host.cacheFolder, undefined, arch)
     await mkdir(server.#folder)
     await writeFile(server.consoleFile, '')
     await hall.router.addServer(join(server.#folder, 'net.sock'), link)
+    if (order.secondCard) await hall.router.addSecondCard(join(server.#folder, 'second.sock'), link)
+    if (order.rescue) {
+      const [base] = await systemDisks(hall.laboratory, 'plain', 'bookworm')
+      await server.#overlay('rescue', base, DISK_BYTES)
+      server.#rescue = server.#attach('rescue', 'qcow2', ',bootindex=0')
+    }
     server.#words = [
       ...boardArguments({ arch, accelerator }, name, link, order),
       ...(await server.#prepareDisks()),
       ...(await server.#prepareFirmware()),
+      ...(order.hostKernel ? await hostKernelArguments(hall.laboratory, order) : []),
     ]
     return server
   }
@@ -83,13 +93,20 @@ export class Server {
 
   async powerOn(): Promise<void> {
     if (this.#qemu?.isRunning) return
-    this.#qemu = new Qemu(this.#hall.laboratory, this.#folder, this.#words)
+    this.#qemu = new Qemu(this.#hall.laboratory, this.#folder, [...this.#rescue, ...this.#words])
     await once(this.#qemu.child, 'spawn')
   }
 
   /** `powerOff` cuts the power without warning. */
   async powerOff(): Promise<void> {
     await this.#qemu?.kill()
+  }
+
+  /** `endRescue` does what the button in a provider's panel does: it takes the rescue disk away, and restarts the server. */
+  async endRescue(): Promise<void> {
+    await this.powerOff()
+    this.#rescue = []
+    await this.powerOn()
   }
 
   /** `untilLogin` waits until an SSH server greets at the server's address, whichever system runs. */
@@ -104,34 +121,38 @@ export class Server {
 
   async #prepareDisks(): Promise<string[]> {
     const { laboratory } = this.#hall
-    const { disc, root = 'plain', firmware, dataDisk, diskGib } = this.#order
+    const { disc, root = 'plain', suite, firmware, dataDisk, diskGib } = this.#order
     const size = diskGib === undefined ? DISK_BYTES : diskGib * 2 ** 30
-    const bases = disc === undefined ? await systemDisks(laboratory, root) : [undefined]
+    const bases = disc === undefined ? await systemDisks(laboratory, root, suite) : [undefined]
     const words: string[] = []
-    const attach = (id: string, format: string, more = '') => {
-      words.push(
-        '-drive',
-        `if=none,id=${id},file=${id}.${format},format=${format},cache=unsafe,discard=unmap`,
-      )
-      words.push('-device', `virtio-blk-pci,drive=${id},serial=${this.name}-${id}${more}`)
-    }
     for (const [index, base] of bases.entries()) {
-      const backing = base === undefined ? [] : ['-F', 'raw', '-b', base]
-      const overlay = join(this.#folder, `disk${index}.qcow2`)
-      await laboratory.tools.run('qemu-img', ['create', '-f', 'qcow2', ...backing, overlay, `${size}`])
+      await this.#overlay(`disk${index}`, base, size)
       // OVMF rewrites BootOrder at each boot if a device has a boot index. A real server's firmware obeys it.
       const hasIndex = firmware !== 'uefi' || disc !== undefined
-      attach(`disk${index}`, 'qcow2', hasIndex ? `,bootindex=${index}` : '')
+      words.push(...this.#attach(`disk${index}`, 'qcow2', hasIndex ? `,bootindex=${1 + index}` : ''))
     }
     if (dataDisk) {
       await writeDataDisk(laboratory.tools, this.dataDisk)
-      attach('data', 'raw')
+      words.push(...this.#attach('data', 'raw'))
     }
     if (disc !== undefined) {
       words.push('-drive', `if=none,id=disc,file=${comma(resolve(disc))},format=raw,media=cdrom,readonly=on`)
-      words.push('-device', 'ide-cd,drive=disc,bootindex=1')
+      words.push('-device', 'ide-cd,drive=disc,bootindex=2')
     }
     return words
+  }
+
+  async #overlay(id: string, base: string | undefined, bytes: number): Promise<void> {
+    const backing = base === undefined ? [] : ['-F', 'raw', '-b', base]
+    const path = join(this.#folder, `${id}.qcow2`)
+    await this.#hall.laboratory.tools.run('qemu-img', ['create', '-f', 'qcow2', ...backing, path, `${bytes}`])
+  }
+
+  #attach(id: string, format: string, more = ''): string[] {
+    return [
+      ...['-drive', `if=none,id=${id},file=${id}.${format},format=${format},cache=unsafe,discard=unmap`],
+      ...['-device', `virtio-blk-pci,drive=${id},serial=${this.name}-${id}${more}`],
+    ]
   }
 
   async #prepareFirmware(): Promise<string[]> {
@@ -151,6 +172,14 @@ export class Server {
   }
 }
 
+async function hostKernelArguments(laboratory: Laboratory, { suite = 'trixie' }: Order): Promise<string[]> {
+  const debian = await installDebian(laboratory, suite)
+  const [kernel, initrd] = [join(debian, 'vmlinuz'), join(debian, 'initrd.img')]
+  // A hoster's own GRUB names the image too, so nothing in the server shows how it was started.
+  const words = `BOOT_IMAGE=/vmlinuz ${kernelWords(laboratory.arch, suite)}`
+  return ['-kernel', kernel, '-initrd', initrd, '-append', words]
+}
+
 function boardArguments(
   { arch, accelerator }: { arch: Arch; accelerator: Accelerator },
   name: string,
@@ -166,6 +195,10 @@ function boardArguments(
     '-smp', `${order.cpus ?? 1}`, '-m', `${order.memoryMib ?? MEMORY_MIB}`,
     '-netdev', 'stream,id=net,server=off,addr.type=unix,addr.path=net.sock',
     '-device', `virtio-net-pci,netdev=net,mac=${link.mac},addr=${CARD_SLOT},romfile=`,
+    ...(order.secondCard ? [
+      '-netdev', 'stream,id=second,server=off,addr.type=unix,addr.path=second.sock',
+      '-device', `virtio-net-pci,netdev=second,mac=${link.second.mac},addr=${SECOND_CARD_SLOT},romfile=`,
+    ] : []),
     '-device', 'virtio-rng-pci',
     '-chardev', 'socket,id=console,path=console.sock,server=on,wait=off,logfile=console.log,logappend=on',
     '-serial', 'chardev:console',

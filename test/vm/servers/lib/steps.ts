@@ -2,10 +2,17 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { patience } from '../../../lib/pace.ts'
 import type { Operator } from './operator.ts'
+import type { Server } from './server.ts'
+import type { Site } from './site.ts'
 
 const SOON_MS = 600_000
 const LOOK_MS = 3000
 const KILLED = 137
+
+export const BOOT_ID = 'cat /proc/sys/kernel/random/boot_id'
+/** A hash of all that an old system has, apart from what each boot writes. */
+export const FILES =
+  'cd / && find boot etc root srv usr/bin var/tmp -xdev -type f | sort | xargs sha256sum | sha256sum'
 
 /** A small app. Its page has the word. */
 export function siteFile(word: string, instances = 1): Record<string, string> {
@@ -46,4 +53,34 @@ export async function inOrder(
   steps: Readonly<Record<string, (t: Test) => Promise<void>>>,
 ): Promise<void> {
   for (const [name, step] of Object.entries(steps)) if (t.passing()) await t.test(name, { timeout: 0 }, step)
+}
+
+/** `DEPLOY_SITE` are the flags with which `create` deploys the small app. */
+export const DEPLOY_SITE = ['--deploy', 'compose.yaml', '--route', 'http://site.test=web:80']
+
+/** `restart` restarts a server in order, and waits until the same login works again. */
+export async function restart(operator: Operator, dest: string): Promise<void> {
+  const before = await operator.ssh(dest, BOOT_ID)
+  await operator.ssh(dest, 'sudo systemd-run --on-active=2 --timer-property=AccuracySec=1s systemctl reboot')
+  await eventually(`the restart of ${dest}`, async () => (await operator.ssh(dest, BOOT_ID)) !== before)
+}
+
+/** `restartAndVisit` restarts each server in turn, and checks that it runs from its disk and serves the word of the small app. */
+export async function restartAndVisit(
+  t: Test,
+  { site, operator, word }: { site: Site; operator: Operator; word: string },
+  servers: readonly Server[],
+): Promise<void> {
+  for (const server of servers) {
+    const on = (command: string) => operator.ssh(`core@${server.address}`, command)
+    await restart(operator, `core@${server.address}`)
+    t.match(
+      await on('readlink -f /run/orlop/dev/root-a'),
+      /^\/dev\/vda\d$/,
+      `${server.name} runs from its disk`,
+    )
+    const page = async () => (await site.visit('http://site.test/', server)).body
+    await eventually(`the page on ${server.name}`, async () => (await page()) === `${word}\n`)
+    t.pass(`${server.name} serves the app after a restart`)
+  }
 }
