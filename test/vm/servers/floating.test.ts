@@ -55,7 +55,7 @@ await t.test('on two servers', { timeout: 0 }, async t => {
       const before = await ann.ssh(rescued.dest, BOOT_ID)
       // A person needs a while to find the button, and by then the rescue system has started again.
       const provider = async () => {
-        await ann.sees(/end the rescue mode/)
+        await ann.sees(/Now end the rescue mode/)
         const isBack = async () => (await ann.ssh(rescued.dest, BOOT_ID)) !== before
         await eventually('the rescue system', isBack)
         await rescued.endRescue()
