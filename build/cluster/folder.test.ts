@@ -220,6 +220,13 @@ t.test('the advice on DNS promises a certificate only for HTTPS', async t => {
     'a.test does not point here yet: add A 203.0.113.2. Its certificate follows within 15 minutes.',
     'b.test does not point here yet: add A 203.0.113.2.',
   ])
+  const advice = (settings, ...rest) => dnsAdvice({ folder: { settings } }, ...rest)
+  t.notMatch(`${await advice(SETTINGS, ['shop.example.com=web'])}`, 'certificate')
+  t.notMatch(`${await advice(SETTINGS, ['a.test=web'], ['--certificate', 'a.test=a.pem'])}`, 'certificate')
+  const natted = { ...SETTINGS, machines: [{ ...TWO, endpoint: undefined, ssh: 'admin@203.0.113.7' }] }
+  t.match(`${await advice(natted, ['a.test=web'])}`, 'add A 203.0.113.7.')
+  natted.machines[0].ssh = 'admin@172.16.0.2'
+  t.match(`${await advice(natted, ['shop.example.com=web'])}`, 'The internet cannot reach a private address')
 })
 
 t.test('servers of the command line', async t => {

@@ -9,7 +9,7 @@ import { SURVEY } from '../survey.ts'
 import { applyScript, confirmScript } from './apply.ts'
 import { DISMISS, equipScript, FORGET_REPORT, RUN, reportScript, STOP } from './builder.ts'
 import { eraseScript, RESTART, rehearseScript } from './install.ts'
-import { CLEAR_JUMP, JUMP, loadScript, PUT_OFF } from './jump.ts'
+import { CLEAR_JUMP, GO_BACK, JUMP, loadScript, PUT_OFF } from './jump.ts'
 import {
   APPS,
   drainScript,
@@ -33,7 +33,7 @@ t.test('the scripts that can destroy something are the expected ones', async t =
     SURVEY,
     CLEAR_JUMP,
     loadScript(planned, { id: 'ID', logins: [], wayBackMinutes: 15 }),
-    ...[JUMP, PUT_OFF, rehearseScript(job), eraseScript(job, 'ID'), RESTART],
+    ...[JUMP, PUT_OFF, GO_BACK, rehearseScript(job), eraseScript(job, 'ID'), RESTART],
     lockScript('core-01', 'ann', ['GONE'], true),
     settingsScript({ settings: 'SETTINGS', restarts: true, empties: true }),
     settingsScript({ settings: 'SETTINGS', restarts: false, empties: false }),

@@ -11,7 +11,7 @@ const READS =
   /^user:|: (survey|look|status|listing the (apps|releases)|asking the update server|unlock|needRootKey|holding the reboot lock.*)$/
 /** Steps that delete, reset, swap, restart, revoke or sign. */
 const HARMS =
-  /: (installing|starting Orlop|restarting|resetting|draining|stopping its work|shutting it out|changing etcd|setting up (etcd|the builder)|applying|confirming|deleting|removing|replacing|running the builder|asking the update server \(|sending the channel|make|offer|renew|rotate$|rekey$|resign|storing the root key)/
+  /: (installing|starting Orlop|restarting|returning|resetting|draining|stopping its work|shutting it out|changing etcd|setting up (etcd|the builder)|applying|confirming|deleting|removing|replacing|running the builder|asking the update server \(|sending the channel|make|offer|renew|rotate$|rekey$|resign|storing the root key)/
 
 /** `refuses` asserts that a command fails with this message, having only looked. */
 export async function refuses(

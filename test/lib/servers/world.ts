@@ -150,6 +150,7 @@ export class World {
     }
     const resolve = async (destination: string) => ({
       host: parseDestination(destination).host,
+      address: parseDestination(destination).host,
       port: 22,
       options: new Map(),
     })
@@ -259,6 +260,8 @@ export class World {
         server.erased.push(/^for disk in (.*); do$/m.exec(text)![1]!)
         server.onDisk = server.files
         return ''
+      case 'returning to the old system':
+        return server.restart('old')
       case 'restarting':
         return server.restart('disk', server.onDisk)
       case 'resetting':
