@@ -1,6 +1,6 @@
 // `orlop cluster rekey`, and a cluster whose root key is lost. The update agent's own code says what machines accept.
 
-import { cpSync, rmSync } from 'node:fs'
+import { cpSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { accepted, releaseFix, servedBy } from '../../../test/lib/servers/agent.ts'
@@ -112,6 +112,58 @@ t.test('a dead builder is removed without the key, and `rekey` makes the next on
     t.strictSame([await onAll(one, old, [2, 3]), await aboutKeys(one)], [[REFUSED], []])
   }
 })
+
+t.test('a removal without the key that is given up leaves the builder at work', async t => {
+  const rig = lost()
+  t.match((await rig.type('remove core-01 --yes', failing(/applying/))).error, /it has failed/)
+  t.match((await rig.must('update')).printed.at(-1), /up to date/)
+})
+
+t.test(
+  'without the key and a machine that could build, the cluster stops waiting for nightly runs',
+  async t => {
+    const rig = lost()
+    for (const number of [2, 3]) rig.world.at(number).memoryKib = 1_000_000
+    t.match(
+      (await rig.must('remove core-01 --yes')).printed.join(),
+      /ONLY BY THAT COMMAND.*LACKS THE ROOT KEY/s,
+    )
+    t.equal(rig.world.hasReport, false)
+    cpSync(join(owner.top, 'keys'), join(rig.top, 'keys'), { recursive: true })
+    await rig.must('apply --yes')
+    t.strictSame(
+      [await onAll(rig, servedBy(rig, 2), [2, 3]), await onAll(rig, old, [2, 3])],
+      [[FIRST], [REFUSED]],
+    )
+  },
+)
+
+t.test(
+  'a forgotten passphrase is told the way out, and the old keys stay; the folder need not have any',
+  async t => {
+    const rig = lost()
+    rmSync(join(rig.top, 'cluster/keys'), { recursive: true })
+    t.match((await rig.type('rekey --yes')).error, /must be protected by a passphrase/)
+    rig.passphrase = 'one that is forgotten'
+    await rig.must('rekey --yes')
+    t.strictSame(await onAll(rig, servedBy(rig, 1)), [FIRST])
+    const oldKey = () => readFileSync(join(rig.top, 'keys/development/private/root-1.key'), 'utf8')
+    const [key, served] = [oldKey(), new Map(servedBy(rig, 1))]
+    rig.passphrase = 'another one'
+    for (const line of ['remove core-01 --yes', 'apply --yes --rotate'])
+      await refuses(
+        t,
+        rig,
+        line,
+        /does not open .*; if the passphrase is lost, `orlop cluster rekey` makes new keys/,
+      )
+    await rig.must('rekey --yes')
+    t.strictSame(
+      [oldKey(), await onAll(rig, served), await onAll(rig, servedBy(rig, 1))],
+      [key, [REFUSED], [FIRST]],
+    )
+  },
+)
 
 t.test('`rekey` may also come before the dead builder is removed', async t => {
   const rig = lost()

@@ -123,26 +123,18 @@ async function removeAmong(
     }
     if (!options.losesData)
       refuse(whyHome(await listApps(session, speaker.machine, options), machine, speaker.machine))
-    if (lack !== undefined) await leaveKeys(session, machine, settings, speaker.machine)
-    else if (isBuilder) await replaceKeys(session, now, settings)
-    const rest = await takeOut(session, now, machine, settings, speaker.machine)
-    if (isBuilder && lack === undefined)
+    const replacesKeys = isBuilder && lack === undefined
+    if (replacesKeys) await replaceKeys(session, now, settings)
+    const rest = await takeOut(session, now, machine, settings, {
+      other: speaker.machine,
+      leavesKeys: lack !== undefined,
+    })
+    if (replacesKeys)
       await settleBuilder(session, rest, { isQuick: now.some(({ seen }) => seen?.order?.isQuick) })
   }
   await withLock(session, cluster, work, machine)
   print(`${name} is removed. Commit ${folder.shown('')} to git.`)
   if (lack !== undefined) print(`Note that ${exposed}.`)
-}
-
-/** `leaveKeys` notes in the folder that a builder's keys are still to be revoked, by whoever has the root key. */
-async function leaveKeys(
-  { folder, reach }: Session,
-  builder: Machine,
-  settings: Settings,
-  other: Machine,
-): Promise<void> {
-  await folder.setExposedBy(folder.exposedBy ?? builder.name)
-  if (builderOf(settings) === undefined) await (await reach.machine(other)).run(FORGET_REPORT)
 }
 
 function moveLine(before: Settings, { builder, updateServer }: Settings, lacksKey: boolean): string {
@@ -180,7 +172,7 @@ async function takeOut(
   cluster: readonly Surveyed[],
   machine: Machine,
   settings: Settings,
-  other: Machine,
+  { other, leavesKeys }: { other: Machine; leavesKeys: boolean },
 ): Promise<Surveyed[]> {
   const { folder, reach, progress } = session
   const { name } = machine
@@ -223,6 +215,11 @@ async function takeOut(
       () => own.run(reset).catch(ifUnreachable('')),
       'Erase its disk at the provider.',
     )
+  }
+  if (leavesKeys) {
+    if (builderOf(settings) === undefined) await staying.run(FORGET_REPORT)
+    // Whoever has the root key learns from the folder that the builder's keys are still to be revoked.
+    await folder.setExposedBy(folder.exposedBy ?? name)
   }
   await folder.forget(name, settings)
   const rest = settled.filter(one => one.machine !== machine)

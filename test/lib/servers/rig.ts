@@ -66,6 +66,8 @@ export class Rig {
   readonly top: string
   updates: Updates = { folders: {}, builders: {}, rollout: undefined }
   debian = new MadeUpDebian(NOW)
+  /** The user's passphrase, for a test that has deleted the development keys. */
+  passphrase: string | undefined
 
   private constructor(top: string, world: World) {
     this.top = top
@@ -188,7 +190,8 @@ export class Rig {
 
   #releases({ folder }: Session, step: (name: string) => Promise<unknown>): Releases {
     const places = { keys: join(this.top, 'keys/development'), path: join(this.top, 'releases') }
-    const real = new Releases(folder, new Passphrases(undefined, undefined), silent, places)
+    const given = this.passphrase === undefined ? undefined : { text: this.passphrase, source: 'the test' }
+    const real = new Releases(folder, new Passphrases(given, undefined), silent, places)
     const make = async (_: unknown, wish: MakeWish) => {
       const version = await real.make(this.debian.builder, wish)
       this.world.imageRoots[version] ??= `${(await Keyring.read(folder.keys))!.newest.bytes}`
