@@ -1,10 +1,11 @@
 // The cluster's private keys on this computer, and what to do without them.
 
 import { join } from 'node:path'
+import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { namesIn } from '#lib/host/files.ts'
 import type { RoleName } from '../../../update-engine/release/root.ts'
-import { publishRoots } from '../../release/host/folder.ts'
+import { isSigned, publishRoots, readReleases } from '../../release/host/folder.ts'
 import { beginChain } from '../../release/host/keeper.ts'
 import { FOLDERS, KEY_ENDING, Keyring, readRoots } from '../../release/host/keyring.ts'
 import type { Passphrases } from '../../release/host/passphrase.ts'
@@ -53,6 +54,18 @@ export async function openRoles(
     throw new UserError(cause.message, cause.hint ? `${cause.hint}; ${way}` : way, { cause })
   }
   return keyring
+}
+
+/** `revokedReleases` returns the versions of the releases here that no valid key has signed. */
+export async function revokedReleases(
+  { shared, releases }: Places,
+  arch: Arch | undefined,
+): Promise<string[]> {
+  const keyring = await Keyring.read(shared)
+  if (keyring === undefined) return []
+  return (await readReleases(releases, keyring, undefined, arch)).flatMap(({ envelope, release }) =>
+    isSigned(envelope, keyring.root.roles.release) ? [] : release.version,
+  )
 }
 
 /** `makeRootKey` begins a new chain above these versions and all that are here. Former keys and roots stay. */

@@ -53,13 +53,16 @@ async function listHere(folder: string): Promise<Listing> {
   return listing
 }
 
-/** `lacking` returns the files to copy. Each document comes after all that it names. */
+/** `lacking` returns the files to copy. Each document comes after all that it names, and after the roots that it needs. */
 function lacking(from: Listing, to: Listing): string[] {
-  const rank = (path: string) => (path.startsWith('channel/') ? 2 : path.endsWith('.json') ? 1 : 0)
+  const rank = (path: string) => {
+    if (!path.endsWith('.json')) return 0
+    return path.startsWith('root/') ? 1 : path.startsWith('channel/') ? 3 : 2
+  }
   return [...from]
     .filter(([path, { size, hash }]) => to.get(path)?.size !== size || to.get(path)?.hash !== hash)
     .map(([path]) => path)
-    .sort((a, b) => rank(a) - rank(b))
+    .sort((a, b) => rank(a) - rank(b) || a.localeCompare(b, 'en', { numeric: true }))
 }
 
 function versionOf(path: string): string | undefined {

@@ -287,6 +287,22 @@ t.test('the lost computer may have replaced the signing keys, and never pushed t
   )
 })
 
+t.test('a copy of the releases that was cut off, or has no channel, is no obstacle', async t => {
+  const rig = owner.copy()
+  await releaseFix(rig, 1)
+  t.match((await rig.type('rekey --yes', failing(/fetching documents/))).error, /it has failed/)
+  await rig.must('rekey --yes')
+  t.strictSame(await onAll(rig, servedBy(rig, 1)), [BOTH])
+
+  const adder = lost()
+  await adder.must(`add ${erasing(4)}`)
+  adder.world.at(1).isDead = true
+  t.match((await adder.type('rekey --yes')).error, /the others have the new root key/)
+  await adder.must('remove core-01 --yes')
+  await releaseFix(adder, 2)
+  t.strictSame(await onAll(adder, servedBy(adder, 2), [2, 3, 4]), [SECOND])
+})
+
 t.test('it revokes a login, as `apply --rotate` would, and that works again afterwards', async t => {
   const rig = lost()
   rig.edit('authorized_keys', /$/, `${keyOf('bob')} bob\n`)

@@ -40,6 +40,9 @@ export async function makeKeys(session: Session, cluster: readonly Surveyed[]): 
   folder.chain = await folder.rootVersion()
   await folder.setExposedBy(undefined)
   progress.note(`The new keys are in ${releases.keys}. Back that folder up.`)
+  // The update server's releases count, and are signed when they have been fetched. Its successor would get these.
+  if (!answering(cluster).some(({ machine }) => machine.name === folder.settings.updateServer))
+    await releases.resign()
   const speaker = speakerOf(cluster)
   if (builderOf(folder.settings) === undefined && speaker !== undefined)
     await (await reach.machine(speaker.machine)).run(FORGET_REPORT)

@@ -28,7 +28,7 @@ import type { Settings } from '../settings.ts'
 import { nextVersion } from '../versions.ts'
 import type { Builder } from './builders.ts'
 import type { Folder } from './folder.ts'
-import { adoptFormerRoots, lackOf, makeRootKey, openRoles, ROOT_DAYS } from './keyring.ts'
+import { adoptFormerRoots, lackOf, makeRootKey, openRoles, ROOT_DAYS, revokedReleases } from './keyring.ts'
 
 export const CHANNEL = 'stable'
 const PARTS_PREFIX = '.parts-'
@@ -248,9 +248,10 @@ export class Releases {
   /** Signs the channel as it is. A release here that it lacks is a draft, or a copy that the cluster has since deleted. */
   async renew(): Promise<void> {
     const offered = await this.offered()
-    await this.offer(
-      offered.length === 0 ? [] : (await this.versions()).filter(one => !offered.includes(one)),
-    )
+    // Without a channel nothing vouches for a release of revoked keys, and it would stop every later signing.
+    const spent =
+      offered.length === 0 ? await revokedReleases(this.#places, this.arch) : await this.versions()
+    await this.offer(spent.filter(one => !offered.includes(one)))
   }
 
   /** Opens the root key, so that a command which will need it refuses before it changes anything. */
@@ -266,7 +267,6 @@ export class Releases {
   /** Makes all keys anew, without the old root key. @param versions of the root documents that machines have */
   async rekey(versions: readonly number[]): Promise<void> {
     await makeRootKey(this.#places, versions, this.#passphrases)
-    await this.resign()
   }
 
   /** Is `renew` for releases and a channel that keys of a former chain have signed. */
