@@ -8,6 +8,7 @@ import { debian, GB, printed } from '../../test/lib/servers/reports.ts'
 import { parseModuleRules } from '../kernel/rules.ts'
 import { bootOrder } from './boot-order.ts'
 import { findDisk, idOf } from './disks.ts'
+import { parseKernelDrivers } from './drivers.ts'
 import { readFacts } from './facts.ts'
 import { planServers } from './plan.ts'
 import { planLines } from './plan-lines.ts'
@@ -16,10 +17,9 @@ import { decodeSettings, encodeSettings, newSettings, publicAddress } from './se
 
 const HOST = '203.0.113.1'
 const SETTINGS = newSettings('0123456789abcdef')
-const modules = parseModuleRules(
-  readFileSync(join(import.meta.dirname, '../../kernel-config/modules.json'), 'utf8'),
-  '',
-)
+const read = name => readFileSync(join(import.meta.dirname, '../../kernel-config', name), 'utf8')
+const modules = parseModuleRules(read('modules.json'), '')
+const kernel = parseKernelDrivers(read('drivers.json'), '')
 const factsOf = sections => readFacts(printed(debian(HOST, sections)))
 const root = (name, more) => ({ name, size: 80, holds: [{ fs: 'ext4', at: '/' }], ...more })
 const data = (name, more) => ({ name, size: 500, holds: [{ fs: 'xfs' }], ...more })
@@ -29,7 +29,13 @@ function plan(sections, { ground, ...more } = {}) {
   const resolved = { host: HOST, port: 22 }
   const server = { name: 'a', ssh: `root@${HOST}`, resolved, reachedAt: HOST, ownNetwork: {}, namedDisks: [] }
   const facts = factsOf(sections)
-  return planServers([{ ...server, facts, ...more }], { settings: SETTINGS, trusted: [], modules, ...ground })
+  return planServers([{ ...server, facts, ...more }], {
+    settings: SETTINGS,
+    trusted: [],
+    modules,
+    kernel,
+    ...ground,
+  })
 }
 
 /** `outcome` returns the disks to erase, or the refusals. */

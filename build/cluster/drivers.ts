@@ -1,8 +1,8 @@
 // Whether the image drives a server's cards and disks. The question comes before the build, so kernel-config/drivers.json
 // says what the kernel has, and the variant's rules say what the image takes of that.
 
-import { type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
-import KERNEL from '../../kernel-config/drivers.json' with { type: 'json' }
+import type { Arch } from '#lib/architecture.ts'
+import { parseForArch } from '../for-arch.ts'
 import { moduleName } from '../kernel/index.ts'
 import type { ModuleRule, ModuleRules } from '../kernel/rules.ts'
 import { compileGlob } from '../rootfs/glob.ts'
@@ -13,6 +13,13 @@ export interface Driver {
   name: string
   /** Such as `drivers/net/ethernet/intel/igb/igb`. Empty if the server has not said. */
   path: string
+}
+
+/** `KernelDrivers` are the drivers of Orlop's kernel for PCI devices that can carry a card or a disk. */
+export interface KernelDrivers {
+  builtIn: string[]
+  /** Each module's path, and then those of the modules that need it. */
+  modules: string[][]
 }
 
 /** Devices of Hyper-V and Xen are on no PCI bus, and the image has their drivers. A built-in driver may have no module. */
@@ -34,6 +41,12 @@ export function readDrivers(text: string | undefined): Map<string, Driver> {
   return new Map(entries)
 }
 
+/** `parseKernelDrivers` reads kernel-config/drivers.json. @throws UserError for invalid JSON */
+export function parseKernelDrivers(text: string, file: string, arch?: Arch): KernelDrivers {
+  const { builtIn = [], modules = [] } = parseForArch(text, file, arch) as Record<string, string[]>
+  return { builtIn, modules: modules.map(line => line.split(' ')) }
+}
+
 /** `hasDriver` tells whether rules of kernel-config/modules.json ask for a module. */
 export function hasDriver(rules: readonly ModuleRule[], driver: Driver): boolean {
   const matches = (pattern: string) => isMatch(pattern, driver)
@@ -42,15 +55,13 @@ export function hasDriver(rules: readonly ModuleRule[], driver: Driver): boolean
 
 /** `judgeDriver` says whether the image, or its initrd, has a driver. One that the kernel calls otherwise is `unknown`. */
 export function judgeDriver(
-  name: string,
+  { name, path: said }: Driver,
   form: 'image' | 'initrd',
   rules: ModuleRules,
-  arch: Arch = DEFAULT_ARCH,
+  kernel: KernelDrivers | undefined,
 ): 'present' | 'missing' | 'unknown' {
-  if ([...KERNEL.builtIn, ...KERNEL[`builtIn [${arch}]`]].includes(name)) return 'present'
-  // A line has a module's path, and then those of the modules that need it.
-  const lines = [...KERNEL.modules, ...KERNEL[`modules [${arch}]`]].map(line => line.split(' '))
-  const paths = lines.find(([path]) => moduleName(path!) === name)
+  if (kernel?.builtIn.includes(name)) return 'present'
+  const paths = kernel?.modules.find(([path]) => moduleName(path!) === name) ?? (said ? [said] : undefined)
   const dropped = (rules.drop ?? []).flatMap(({ names }) => names)
   const isTaken = (path: string) => {
     const driver = { name: moduleName(path), path }

@@ -3,7 +3,7 @@
 import { ARCHITECTURES, ARCHS, archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
 import type { ModuleRules } from '../kernel/rules.ts'
 import { type Disk, gigabytes } from './disks.ts'
-import { judgeDriver } from './drivers.ts'
+import { judgeDriver, type KernelDrivers } from './drivers.ts'
 import { type Facts, JUMP_TOOLS } from './facts.ts'
 import { isPublic } from './network/addresses.ts'
 import { WORK_PLACES } from './scripts/places.ts'
@@ -13,6 +13,7 @@ import type { Settings } from './settings.ts'
 export interface Image {
   settings: Settings
   modules: ModuleRules
+  kernel?: KernelDrivers
   /** The rules of the variant `metal`, if the cluster could still take it. */
   metal?: ModuleRules | undefined
 }
@@ -137,15 +138,17 @@ export function checkDrivers(
   image: Image,
 ): { reasons: string[]; notes: string[]; lostCards: string[] } {
   const { drivers, network, loginAddress } = facts
-  const { modules, metal, settings } = image
+  const { modules, kernel, metal, settings } = image
   const result = { reasons: [] as string[], notes: [] as string[], lostCards: [] as string[] }
   const vital = facts.addresses
     ?.filter(({ address }) => address === network.source || address === loginAddress)
     .flatMap(({ cards }) => cards)
   for (const device of [...network.cards, ...(disk ? [disk.name] : [])]) {
-    const name = drivers.get(device)?.name
+    const driver = drivers.get(device)
+    if (driver === undefined) continue
+    const { name } = driver
     const form = device === disk?.name ? 'initrd' : 'image'
-    const verdict = name && judgeDriver(name, form, modules, settings.architecture)
+    const verdict = judgeDriver(driver, form, modules, kernel)
     if (verdict === 'unknown')
       result.notes.push(
         `Orlop has no driver called ${name}; the proof shows whether another one serves ${device}`,
@@ -153,7 +156,7 @@ export function checkDrivers(
     if (verdict !== 'missing') continue
     const lack = `${device} needs the driver ${name}, which the variant ${settings.variant} lacks`
     const way =
-      metal && judgeDriver(name!, form, metal, settings.architecture) === 'present'
+      metal && judgeDriver(driver, form, metal, kernel) === 'present'
         ? 'give --variant metal'
         : `a new cluster can take a variant of your own with it in "add.${form === 'image' ? 'modules' : form}"; see docs/variants.md`
     if (form === 'initrd' || (vital ?? network.cards).includes(device))

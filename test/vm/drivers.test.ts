@@ -1,12 +1,13 @@
 // `orlop cluster` judges a server's drivers before anything is built, by kernel-config/drivers.json. This compares each
 // of its verdicts with the modules that a build really takes. With TAP_SNAPSHOT=1 it first writes that file.
 
-import { writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { ARCHITECTURES, ARCHS } from '#lib/architecture.ts'
 import { silent } from '#lib/progress.ts'
 import { Cache } from '../../build/cache/host/cache.ts'
+import { judgeDriver, parseKernelDrivers } from '../../build/cluster/drivers.ts'
 import { fetchPackages } from '../../build/deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../../build/deb/host/native-xz.ts'
 import { readLock } from '../../build/deb/host/repository.ts'
@@ -87,12 +88,10 @@ if (process.env.TAP_SNAPSHOT === '1') {
   await writeFile(join(root, FILE), `${JSON.stringify(table, undefined, 2)}\n`)
 }
 
-// It reads the table, so it is loaded when that has been written.
-const { judgeDriver } = await import('../../build/cluster/drivers.ts')
-
 for (const [arch, { select, builtIn, modules }] of kernels)
   for (const variant of ARCHITECTURES[arch].hasBios ? [undefined, 'metal'] : [undefined])
     await t.test(`${arch}, ${variant ?? 'default'}`, { timeout: 0 }, async t => {
+      const table = parseKernelDrivers(await readFile(join(root, FILE), 'utf8'), FILE, arch)
       const rules = (await readInputs(root, undefined, variant, arch)).modules
       const names = [...builtIn, ...modules.map(line => moduleName(line.split(' ')[0]))]
       t.ok(names.length > 100 && names.includes('virtio_pci'), `${names.length} drivers`)
@@ -100,7 +99,9 @@ for (const [arch, { select, builtIn, modules }] of kernels)
         const entries = await select(rules[form], form, rules.drop)
         const built = entries.flatMap(({ path, type }) => (type === 'file' ? moduleName(path) : []))
         const truth = name => (builtIn.includes(name) || built.includes(name) ? 'present' : 'missing')
-        const wrong = names.filter(name => judgeDriver(name, form, rules, arch) !== truth(name))
+        const wrong = names.filter(
+          name => judgeDriver({ name, path: '' }, form, rules, table) !== truth(name),
+        )
         t.strictSame(wrong, [], `the verdicts on the ${form}`)
       }
     })

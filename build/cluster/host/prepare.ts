@@ -8,6 +8,7 @@ import { readData } from '../../host/data.ts'
 import { parseModuleRules } from '../../kernel/rules.ts'
 import { readVariant, VARIANTS } from '../../variants/host/read.ts'
 import { variantModules } from '../../variants/inputs.ts'
+import { parseKernelDrivers } from '../drivers.ts'
 import { distinct, type Login, parseLogins, without } from '../logins.ts'
 import { nameServers, readBootWishes, readDiskWishes } from '../names.ts'
 import { bestOf, canBuild, whyNoBuilder } from '../order.ts'
@@ -207,10 +208,12 @@ async function chooseLogins(
 
 async function imageOf(session: Session, settings: Settings, isNew: boolean): Promise<Image> {
   const { architecture: arch = DEFAULT_ARCH } = settings
+  const file = 'kernel-config/drivers.json'
   const mayBeMetal = isNew && ARCHITECTURES[arch].hasBios
   return {
     settings,
     modules: await modulesOf(session, settings),
+    kernel: parseKernelDrivers(await readData(session.root, file), file, arch),
     metal: mayBeMetal ? await modulesOf(session, { ...settings, variant: 'metal' }) : undefined,
   }
 }

@@ -43,6 +43,12 @@ t.test('if the first does not start from its disk, the others go back to their o
     ],
   )
   t.ok(steps.length - steps.indexOf('core-01: restarting') < 10, 'after the time of --boot-wait')
+  const without = rig.copy()
+  await without.must(`create ${erasing(2, 3)}`)
+  t.strictSame(members(without.world), ['2'], 'the others can go on without it')
+  const reinstalled = rig.copy()
+  Object.assign(reinstalled.world.at(1), { isDead: false, onDisk: undefined }).restart('old')
+  await reinstalled.must(CREATE)
   Object.assign(rig.world.at(1), { isDead: false }).restart('disk', rig.world.at(1).onDisk)
   await rig.must(CREATE)
   t.strictSame([erased(rig.world), members(rig.world)], [Array(3).fill('/dev/sda'), ['1', '2', '3']])
