@@ -34,7 +34,7 @@ export interface RootText {
   keys: Record<string, { alg: 'ed25519'; spki: string; name?: string }>
   roles: Record<RoleName, { keyids: string[]; threshold: number }>
   development?: true
-  /** The version at which its chain was begun anew, without the former root key. Machines ignore it. Absent: 1. */
+  /** The version at which its chain began, if the former root key has not signed that. Machines ignore it. Absent: 1. */
   first?: number
 }
 

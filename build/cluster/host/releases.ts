@@ -264,7 +264,7 @@ export class Releases {
     return lackOf(this.#places, roles)
   }
 
-  /** Makes all keys anew, without the old root key. @param versions of the root documents that machines have */
+  /** Replaces all keys, without the old root key. @param versions of the root documents that machines have */
   async rekey(versions: readonly number[]): Promise<void> {
     await makeRootKey(this.#places, versions, this.#passphrases)
   }
