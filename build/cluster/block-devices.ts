@@ -19,8 +19,12 @@ export interface Disk extends DiskId {
   /** Its file systems, for the plan. */
   holds: string[]
   isInArray: boolean
+  /** The array is the mainboard's. */
+  isInFirmwareArray?: boolean
   /** All that is mounted from it, each file system once. */
   mounted?: Mounted[]
+  /** Its larger partitions and volumes that have content and are not mounted, such as the disks of guests. */
+  unmounted?: { name: string; content: string; size: number }[]
   /** The UUIDs of its partitions and their file systems. */
   partUuids?: string[]
   /** A file system fills it, and it has no partition table. */
@@ -83,6 +87,8 @@ const BIOS_PARTITION = '21686148-6449-6e6f-744e-656564454649'
 const ESP = ['c12a7328-f81f-11d2-ba4b-00a0c93ec93b', '0xef']
 /** The flag `boot` of a DOS table, and the attribute `legacy_boot` of a GPT. */
 const BOOT_FLAGS = ['0x80', '0x4']
+/** A smaller partition is one for booting, and not worth a line. */
+const UNMOUNTED_BYTES_MIN = 2e9
 const DEPTH_MAX = 8
 const TEXT_MAX = 64
 
@@ -112,11 +118,21 @@ export function readUsage(
 
 /** `readDisks` reads the sections of `DISK_COMMANDS`. */
 export function readDisks(sections: Readonly<Record<string, string>>): Disk[] {
-  const mounts = readMounts(sections.mounts).sort((a, b) => a.target.length - b.target.length)
+  const devices = childrenOf(jsonOf<{ blockdevices: unknown }>(sections.disks)?.blockdevices)
+  const uuids = new Map(
+    devices
+      .flatMap(one => withChildren(one))
+      .flatMap(({ name, uuid }) =>
+        [`/dev/${name}`, `/dev/mapper/${name}`].map(path => [path, textOf(uuid)] as const),
+      ),
+  )
+  const mounts = readMounts(sections.mounts)
+    .map(mount => ({ ...mount, uuid: mount.uuid || (uuids.get(mount.source) ?? '') }))
+    .sort((a, b) => a.target.length - b.target.length)
   const used = new Map(readUsage(sections.usage).map(({ target, usedBytes }) => [target, usedBytes]))
   const paths = linesOf(sections.paths).map(line => line.split(' '))
   const root = mounts.findLast(({ target }) => target === '/')
-  return childrenOf(jsonOf<{ blockdevices: unknown }>(sections.disks)?.blockdevices)
+  return devices
     .filter(({ type, kname, size }) => type === 'disk' && DISK_NAME.test(`${kname}`) && Number(size) > 0)
     .filter(({ kname }) => !NO_DISK.test(`${kname}`))
     .map(device => {
@@ -134,6 +150,7 @@ export function readDisks(sections: Readonly<Record<string, string>>): Disk[] {
           // df lists only one of the places where a file system is mounted.
           usedBytes: [first!, ...others].map(({ target }) => used.get(target)).find(one => one !== undefined),
         })),
+        unmounted: unmountedOf(all, own),
         boot: {
           hasCode: code === 'loader',
           hasBiosPartition: all.some(
@@ -163,9 +180,23 @@ function plainDisk(device: Device, all: readonly Device[]): Omit<Disk, 'mounts'>
     spans: all.flatMap(spanOf),
     holds: [...new Set(all.flatMap(contentOf))],
     isInArray: all.some(({ fstype }) => ARRAY_MEMBER.test(`${fstype}`)),
+    isInFirmwareArray: /^(isw|ddf)_raid/.test(`${device.fstype}`),
     partUuids,
     isBare: !!device.fstype && !device.ptuuid && !all.some(({ type }) => type === 'part'),
   }
+}
+
+function unmountedOf(all: readonly Device[], mounts: readonly Mount[]): NonNullable<Disk['unmounted']> {
+  const found = all.filter(
+    one =>
+      childrenOf(one.children).length === 0 &&
+      (one.fstype ? one.fstype !== 'swap' : one.type === 'lvm') &&
+      Number(one.size) >= UNMOUNTED_BYTES_MIN &&
+      !mounts.some(mount => isMounted(one, mount)),
+  )
+  // lsblk lists a volume below each device that it stands on.
+  const byName = new Map(found.map(one => [textOf(one.name ?? one.kname), one]))
+  return [...byName].map(([name, one]) => ({ name, content: contentOf(one).join(), size: Number(one.size) }))
 }
 
 function transportOf(all: readonly Device[], path: string, hasIscsi: boolean): Disk['transport'] {

@@ -61,6 +61,10 @@ t.test('Orlop goes on the disk that the firmware starts, and each way out of a r
     ['UEFI, which gets a boot entry', { uefi: 'yes', ...drives({ name: 'sda', size: 9, holds: [{ ...ESP, at: '/boot/efi' }] }, root('sdb')) }, 'sdb,sda'],
     ['a loader on the data disk', drives(data('sda', loader), root('sdb')), /the BIOS would start sda/, 'sda,sdb', 'sdb'],
     ['a small disk for /boot', drives(boot('sda', 1), root('sdb')), /starts sda, which has only 1\.0 GB/, 'sdb,sda'],
+    ['a loader on a stick', drives(root('sda'), { name: 'sdb', size: 2, ...loader, columns: { rm: true } }), /the BIOS would start sdb/, 'sda'],
+    ["an ESP on another system's disk", { uefi: 'yes', ...drives(root('sda'), data('sdb', { holds: [{ ...ESP, at: '/boot/efi' }, { fs: 'ntfs', size: 400 }] })) }, /old system on sdb/, 'sda,sdb', 'sda'],
+    ['U-Boot on the disk', { uefi: 'yes', uboot: 'yes', ...drives(root('mmcblk0')) }, /U-Boot, which may lie on mmcblk0/],
+    ['btrfs, whose UUID findmnt does not know', { ...drives(root('sda', { holds: [{ fs: 'btrfs', is: { name: 'sda1', type: 'part' } }] })), mounts: '/ btrfs 0:30 /dev/sda1[/@]  rw' }, 'sda'],
     ['a second system', drives(root('sda', loader), unmounted(image('sdb', 80))), /rescue system from sda/, 'sdb', 'sda'],
     ['one that the rescue system has mounted', drives(root('sda', loader), data('sdb', { ...loader, holds: [{ fs: 'ext4', at: '/mnt' }] })), /rescue system/, 'sdb', 'sda'],
     ['a copy of the root', drives(root('sda'), data('sdb', copy)), /rescue system/, 'sdb', 'sda'],
@@ -133,6 +137,24 @@ t.test('the plan counts each file system once', async t => {
   t.match(text({ ...sections, mounts }), ', 50 GB in use (/srv 50 GB, / 0.1 GB)\n')
 })
 
+t.test('the plan names what is not mounted, and what may get in the way', async t => {
+  const guest = { is: { name: 'vm-100', type: 'lvm' }, size: 700 }
+  const holds = [
+    { fs: 'ext4', at: '/' },
+    { fs: 'swap', size: 8 },
+    { fs: 'LVM2_member', size: 800, holds: [guest, guest] },
+  ]
+  t.match(text(drives(root('sda', { holds }))), 'with it goes what is not mounted: vm-100 700 GB\n')
+  const two = drives(...['sda', 'sdb'].map(name => unmounted(image(name, 80))))
+  t.match(
+    plan(two, { namedDisks: ['sdb'] })
+      .planned.map(one => planLines([one], SETTINGS, []))
+      .join(),
+    'sda can be started too',
+  )
+  t.match(text({ available: 'MemAvailable: 140000 kB' }), 'only 136 MiB of its memory are free')
+})
+
 t.test('the files of the jump go where programs may run, and there is room', async t => {
   const placeFor = (...holds) => workPlaceOf(factsOf(drives(root('sda', { holds }))))
   const [slash, noexec] = [{ fs: 'ext4', at: '/' }, { options: 'rw,noexec' }]
@@ -189,6 +211,7 @@ t.test('behind NAT the address that was typed is the public one, also if it was 
     ).machines
     t.strictSame([publicAddress(stored), stored.endpoint], [HOST, undefined])
   }
+  t.match(text(inside), `note:  ${HOST} is forwarded to it, and must be fixed`)
   t.notOk('public' in machineOf(), 'an older Orlop can still read the folder')
 })
 

@@ -73,7 +73,15 @@ function guess(disks: readonly Disk[], need: DiskNeed): Disk[] | string {
   const starters = startersOf(disks, need)
   // A loader on another disk than its system is no second system, and has its own advice.
   const isLoader = !need.saysRescue && starters.length > 0 && !system.some(one => starters.includes(one))
-  if (rival === undefined || isLoader) return bootFirst(system, disks, need)
+  // An ESP may lie on the disk of another system, which only the user may give up.
+  const isShared = ({ mounts, unmounted = [] }: Disk) =>
+    unmounted.length > 0 && mounts.every(path => path.endsWith('efi'))
+  if (rival === undefined || isLoader)
+    return bootFirst(
+      system.filter(one => !isShared(one)),
+      disks,
+      need,
+    )
   const other = flag(need, bootFirst([rival, ...partnersOf(rival, disks)], disks, need))
   const isLarge = system.some(({ size }) => size >= need.bytesMin)
   const otherwise = isLarge ? `, and else ${flag(need, bootFirst(system, disks, need))}` : ''
@@ -111,8 +119,9 @@ export function hasSystem(disk: Disk): boolean {
 /** `startersOf` returns the disks that a BIOS may start, by the best sign that any disk gives. UEFI gets a boot entry. */
 function startersOf(disks: readonly Disk[], { isUefi }: DiskNeed): Disk[] {
   if (isUefi) return []
-  const fixed = disks.filter(one => isFixed(one) || one.mounts.length > 0)
   const system = systemOf(disks)
+  // A stick may start a system on a disk that the BIOS cannot start. Without such a system, it is the rescue system's.
+  const fixed = disks.filter(one => isFixed(one) || (system.length > 0 && !one.isReadOnly))
   // A partition for a loader may be left over, so it counts only on the disks of the running system, if there is one.
   const candidates = [
     fixed.filter(({ boot }) => boot?.hasCode),
@@ -165,21 +174,23 @@ function whyNotStarted(erased: readonly Disk[], disks: readonly Disk[], need: Di
     return `the BIOS starts ${first.name}, which has only ${gigabytes(first.size)}; ${orSet([...erased.slice(1), first])}`
   if (starter !== undefined && !starters.includes(first)) {
     const both = flag(need, [starter, ...erased.filter(one => one !== starter)])
-    const way = `give ${both}, which erases ${starter.name} and puts Orlop there; or ${orSet(erased)}`
+    const there = `give ${both}, which erases all of these and puts Orlop on ${starter.name}; or `
+    const way = `${starter.size < need.bytesMin ? '' : there}${orSet(erased)}`
     return `the BIOS would start ${starter.name}, which has the boot loader, and not ${first.name}; ${way}`
   }
   // A disk that has only the old root starts nothing by itself.
   const old = system.filter(one => !erased.includes(one) && (need.isUefi || starters.includes(one)))
-  return old.length === 0
-    ? undefined
-    : `the firmware would start the old system on ${old[0]!.name}; give ${flag(need, [...erased, ...old])}`
+  if (old.length === 0) return undefined
+  const way = `give ${flag(need, [...erased, ...old])}, which erases all of these; or ${orSet(erased)}`
+  return `the firmware would start the old system on ${old[0]!.name}; ${way}`
 }
 
 function whyNoSystem({ name, size, sectorSize }: Disk, { bytesMin, isUefi }: DiskNeed): string | undefined {
   if (size < bytesMin)
     return `${name} has ${gigabytes(size)}, and Orlop needs ${gigabytes(bytesMin)}; enlarge it at the provider`
   if (sectorSize === 512 || (sectorSize === 4096 && isUefi)) return undefined
-  return `${name} has sectors of ${sectorSize} bytes; Orlop starts from 512, and by UEFI from 4096`
+  const way = sectorSize === 4096 ? 'switch the server to UEFI, or use another disk' : 'use another disk'
+  return `${name} has sectors of ${sectorSize} bytes, and Orlop needs 512, or 4096 with UEFI; ${way}`
 }
 
 /** `partnersOf` returns the other disks of a disk's arrays and volumes. */

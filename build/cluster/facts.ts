@@ -27,6 +27,8 @@ export interface Facts {
   machineId: string
   uptimeS: number
   memoryBytes: number
+  /** What is free of it. Absent if the kernel does not say. */
+  availableBytes?: number
   /** The memory that the old system holds back for a crash kernel. Orlop has it too. */
   crashBytes?: number
   /** The room in `WORK_PLACE`, and what the root file system holds. */
@@ -38,6 +40,8 @@ export interface Facts {
   rootType?: string
   kind: 'metal' | 'virtual' | 'container' | 'xen-pv'
   isUefi: boolean
+  /** Its firmware is U-Boot, which boards often keep on the disk itself. */
+  isUboot?: boolean
   /** GRUB or its like has started the kernel, and not the host. */
   hasBootLoader?: boolean
   kexec: 'allowed' | 'signed-only' | 'off'
@@ -110,6 +114,7 @@ const COMMANDS = {
   machineId: 'cat /etc/machine-id',
   uptime: 'cat /proc/uptime',
   memory: orWhy('grep MemTotal /proc/meminfo'),
+  available: 'grep MemAvailable /proc/meminfo',
   crash: 'cat /sys/kernel/kexec_crash_size',
   free: orWhy(`df -Pk ${WORK_PLACE}`),
   places: `for place in ${WORK_PLACES.slice(1).join(' ')}; do echo "$place $(df -Pk "$place" | tail -n 1)"; done`,
@@ -119,6 +124,8 @@ const COMMANDS = {
   virtual: 'grep -qw hypervisor /proc/cpuinfo || systemd-detect-virt -vq && echo yes',
   xen: 'cat /sys/hypervisor/guest_type',
   uefi: '[ -d /sys/firmware/efi ] && echo yes',
+  uboot:
+    '[ -e /proc/device-tree/chosen/u-boot,version ] || grep -q U-Boot /sys/class/dmi/id/bios_vendor && echo yes',
   cmdline: 'cat /proc/cmdline',
   kexec: 'cat /proc/sys/kernel/kexec_load_disabled',
   kexecLimit: 'cat /proc/sys/kernel/kexec_load_limit_reboot',
@@ -182,6 +189,8 @@ export function readFacts(output: string): Facts {
     machineId: text('machineId'),
     uptimeS: Number(word('uptime', 0)) || 0,
     memoryBytes: kibibytes('memory', 1),
+    ...(text('available') && { availableBytes: kibibytes('available', 1) }),
+    isUboot: text('uboot') !== '',
     crashBytes: Number(word('crash', 0)) || 0,
     freeBytes: readUsage(sections.free)[0]?.freeBytes ?? 0,
     places: placesOf(sections, mounts),

@@ -59,15 +59,16 @@ function serverLines(planned: Planned, settings: Settings): string[] {
   const kept = facts.disks.filter(disk => !erased.includes(disk) && !disk.isRemovable)
   return [
     head,
-    ...erased.map(
-      (disk, at) => `ERASES ${describeDisk(disk)}${usageOf(disk, erased)}${remarkOn(erased, at)}`,
-    ),
+    ...erased.flatMap((disk, at) => [
+      `ERASES ${describeDisk(disk)}${usageOf(disk, erased)}${remarkOn(erased, at)}`,
+      ...unmountedLines(disk, erased),
+    ]),
     ...(stage === 'foreign' ? stopLines(facts) : []),
     ...kept.map(disk => `keeps  ${describeDisk(disk)}`),
     ...(isOwnNetwork ? [`uses   the network of machines/${machine.name}/`] : []),
     ...(isFresh && !isOwnNetwork ? [`keeps  ${network.keeps.join(', ')}`] : []),
     ...[
-      ...diskNotes(erased, kept),
+      ...diskNotes(erased, facts),
       ...notes,
       ...(isFresh && !isOwnNetwork ? network.warnings : []),
       ...(needsNewKey ? ['it gets a new SSH host key'] : []),
@@ -92,9 +93,7 @@ function usageOf(disk: Disk, erased: readonly Disk[]): string {
   if (isSure && own.length === 1) return `, ${sum} in use on ${own[0]!.target}`
   const name = ({ target, usedBytes }: Mounted) =>
     `${target} ${usedBytes === undefined ? 'of unknown size' : gigabytes(usedBytes)}`
-  const rest = own.length > MOUNTS_SHOWN_MAX ? [`and ${own.length - MOUNTS_SHOWN_MAX} smaller ones`] : []
-  const names = [...own.slice(0, MOUNTS_SHOWN_MAX).map(name), ...rest]
-  return `, ${isSure ? '' : 'at least '}${sum} in use (${names.join(', ')})`
+  return `, ${isSure ? '' : 'at least '}${sum} in use (${listed(own.map(name))})`
 }
 
 function describeDisk({ name, size, serial, holds }: Disk): string {
@@ -108,29 +107,39 @@ function remarkOn(erased: readonly Disk[], at: number): string {
   return erased.length > 1 ? '. It gets Orlop' : ''
 }
 
-function diskNotes(erased: readonly Disk[], kept: readonly Disk[]): string[] {
+/** `unmountedLines` names what df does not count, such as the disks of guests, or another system. */
+function unmountedLines(disk: Disk, erased: readonly Disk[]): string[] {
+  const before = erased.slice(0, erased.indexOf(disk)).flatMap(({ unmounted = [] }) => unmounted)
+  const own = (disk.unmounted ?? []).filter(one => !before.some(({ name }) => name === one.name))
+  const names = own
+    .sort((a, b) => b.size - a.size)
+    .map(({ name, content, size }) => `${name} ${gigabytes(size)}${content && ` (${content})`}`)
+  return own.length === 0 ? [] : [`       with it goes what is not mounted: ${listed(names)}`]
+}
+
+function listed(names: readonly string[]): string {
+  const rest = names.length > MOUNTS_SHOWN_MAX ? [`and ${names.length - MOUNTS_SHOWN_MAX} smaller ones`] : []
+  return [...names.slice(0, MOUNTS_SHOWN_MAX), ...rest].join(', ')
+}
+
+function diskNotes(erased: readonly Disk[], { disks }: Planned['facts']): string[] {
   const [first] = erased as [Disk]
-  const array = [first, ...partnersOf(first, erased)]
-  const levels = new Set(first.spans.flatMap(span => /^raid\d+/.exec(span) ?? []))
-  const kind = !first.isInArray
-    ? 'volume'
-    : [...levels].every(one => /^raid10?$/.test(one))
-      ? 'mirror'
-      : 'RAID'
-  const names = array.map(({ name }) => name).join(' and ')
+  const names = [first, ...partnersOf(first, erased)].map(({ name }) => name)
+  const isMirror = first.spans.some(span => /^raid10? /.test(span))
+  const kind = isMirror ? 'mirror' : first.isInArray ? 'RAID' : 'volume'
   const loss = `Orlop does not mirror its system disk, so the machine is lost if ${first.name} fails`
-  const other = kept.find(one => hasSystem(one) || one.mounts.includes('/'))
-  const isRescue = other?.mounts.includes('/') && first.mounts.length === 0
-  return [
-    ...(array.length > 1
-      ? [`the ${levels.size === 0 && first.isInArray ? 'RAID' : kind} of ${names} is given up: ${loss}`]
-      : []),
-    ...(isRescue
-      ? [
-          `the server must start ${first.name}, and not ${other!.name}: end the rescue mode when this command says so`,
-        ]
-      : []),
+  const others = disks.filter(one => !erased.includes(one))
+  const running = others.find(({ mounts }) => mounts.includes('/'))
+  const bootable = others.find(one => hasSystem(one) || one.boot?.hasCode)
+  const notes = [
+    names.length > 1 && `the ${kind} of ${names.join(' and ')} is given up: ${loss}`,
+    first.isInFirmwareArray && "the firmware's RAID mode may have to be turned off before it starts",
+    running !== undefined
+      ? `the server must start ${first.name}, and not ${running.name}; if that is a rescue system, end the rescue mode when this command says so`
+      : bootable &&
+        `${bootable.name} can be started too; see that ${first.name} comes first in the boot order`,
   ]
+  return notes.filter(line => typeof line === 'string')
 }
 
 function span(seconds: number): string {

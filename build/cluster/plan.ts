@@ -9,6 +9,7 @@ import {
   checkDrivers,
   type Image,
   isRescue,
+  memoryNotes,
   WAY_AROUND,
   whyNoFirmware,
   whyNoJump,
@@ -172,7 +173,10 @@ function judgeFresh(server: Server, stage: Stage, known: Machine | undefined, gr
   const erased = choice && 'erased' in choice ? choice.erased : []
   const { reasons, notes, lostCards } = checkDrivers(facts, erased[0], ground)
   const doubts = isForeign && erased[0] ? whyNoFirmware(facts, erased[0], name) : []
-  if (isBootSet && doubts.length > 0)
+  const outside = natAddressOf(facts.network, server.reachedAt)
+  if (outside !== undefined) notes.push(`${outside} is forwarded to it, and must be fixed at the provider`)
+  if (isForeign) notes.push(...memoryNotes(facts))
+  if (isBootSet && doubts.length > 0 && !facts.isUboot)
     notes.push('its old system starts again only if you undo the setting of its boot at the provider')
   return {
     stage,
@@ -262,7 +266,9 @@ function whyNoNetwork({ name, facts: { network, unread }, ownNetwork }: Server, 
   if (network.source === undefined)
     return ['it has no IPv4 address with a default route, which the mesh needs; order one at the provider']
   if (Object.keys(ownNetwork).length > 0 || stage === 'spare') return []
-  return network.refusals.map(reason => `${reason}; write files for systemd-networkd into machines/${name}/`)
+  return network.refusals.map(
+    reason => `${reason}; write files for systemd-networkd into machines/${name}/ of the cluster's folder`,
+  )
 }
 
 /** `machinesOf` keeps the entries of servers that have left their old systems, and recreates the others. */

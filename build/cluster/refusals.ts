@@ -21,6 +21,7 @@ export interface Image {
 const MIB = 2 ** 20
 /** Loading takes twice the size of the initrd. A rescue system holds it once more. A server of 1 GiB may show 840 MiB. */
 const MEMORY_MIN = { disk: 800 * MIB, rescue: 1400 * MIB }
+const LOAD_BYTES = 500 * MIB
 const JUMP_BYTES_MAX = 400 * MIB
 /** The roots of systems that run from memory or from the network. */
 const DISKLESS = /^(overlay(fs)?|aufs|tmpfs|ramfs|rootfs|squashfs|erofs|iso9660|nfs4?|fuse\.unionfs.*|)$/
@@ -71,6 +72,14 @@ export function whyNoJump(facts: Facts, settings: Settings): string[] {
   return [...reasons, ...whyNoKexec(facts)]
 }
 
+/** `memoryNotes` warns of a load that may not fit. Swap may save it, and a failure loses nothing. */
+export function memoryNotes({ availableBytes = Infinity, crashBytes = 0 }: Facts): string[] {
+  const free = `only ${Math.floor(availableBytes / MIB)} MiB of its memory are free`
+  return availableBytes + crashBytes < LOAD_BYTES
+    ? [`${free}, and loading Orlop takes about ${LOAD_BYTES / MIB}; stop what runs there first`]
+    : []
+}
+
 function whyNoKexec({ kexec, systemId, needsKexecTools }: Facts): string[] {
   if (kexec === 'off') return [`its kernel does not allow kexec; ${WAY_AROUND}`]
   // Our kernel is signed by Debian, which no other system trusts.
@@ -107,6 +116,10 @@ export function whyNoRoot(facts: Facts): string | undefined {
 
 /** `whyNoFirmware` says why the server's host may start its kernel by itself. Orlop's boot loader would then never run. */
 export function whyNoFirmware(facts: Facts, disk: Disk, name: string): string[] {
+  if (facts.isUboot && disk.name.startsWith('mmcblk'))
+    return [
+      `its firmware is U-Boot, which may lie on ${disk.name} and would then be erased; if it is in a flash chip of its own, add --boots-from-disk ${name}`,
+    ]
   if (facts.isUefi) return []
   const sign = disk.isBare
     ? `${disk.name} has no partition table`

@@ -273,7 +273,12 @@ function stepOfUser({ machine, stage, facts }: Target): string | undefined {
     stage === 'foreign'
       ? isRescue(facts) || others.some(({ mounts }) => mounts.includes('/'))
       : others.some(hasSystem)
-  return mayBeRescued ? 'end the rescue mode at the provider, if it lasts beyond a restart' : undefined
+  const stick = others.some(({ isRemovable }) => isRemovable)
+    ? ', or take out the stick that has started it'
+    : ''
+  return mayBeRescued
+    ? `end the rescue mode at the provider, if it lasts beyond a restart${stick}`
+    : undefined
 }
 
 /** Most firmware finds the disk without an entry, so a failure here is only told. */

@@ -12,6 +12,7 @@ export interface Part {
   uuid?: string
   /** Its mount point. */
   at?: string
+  size?: number
   used?: number
   free?: number
   options?: string
@@ -56,6 +57,7 @@ export function drives(...all: Drive[]): Sections {
     const partuuid = part.is ? undefined : `part-${id}`
     return {
       kname: id,
+      size: (part.size ?? 1) * GB,
       type: 'part',
       'maj:min': id,
       fstype,
