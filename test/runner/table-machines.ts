@@ -138,7 +138,7 @@ export const ON_MACHINES: readonly Listed[] = [
     of: SERVERS,
   },
   { path: 'test/vm/virtualbox/box.test.ts', needs: 'machine', tier: 'long', seconds: 200, of: KITS },
-  { path: 'test/vm/virtualbox/ova.test.ts', needs: 'machine', tier: 'long', seconds: 3600, of: KITS },
+  { path: 'test/vm/virtualbox/ova.test.ts', needs: 'machine', tier: 'long', seconds: 4200, of: KITS },
   { path: 'test/vm/arm64/media.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: KITS },
   {
     path: 'test/vm/arm64/server.test.ts',

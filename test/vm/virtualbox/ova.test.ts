@@ -1,5 +1,5 @@
 // The OVA in the real VirtualBox, as docs/vagrant.md has it typed: imported, given a config drive, booted, and logged in to.
-// VirtualBox emulates the processor, so the boot takes most of an hour.
+// VirtualBox emulates the processor, so the boot takes an hour of one core.
 
 import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
