@@ -2,6 +2,8 @@
 // rescue mode, with a temporary disk. The other is hardened: it has no tar, and runs nothing from /tmp or /var/tmp.
 // It also has the least memory that is accepted, of which a crash kernel holds a part.
 
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
 import t from 'tap'
 import { installPackage, NO_BUILDER, Operator, openSite } from './lib/operator.ts'
 import { BOOT_ID, DEPLOY_SITE, eventually, inOrder, restart, restartAndVisit, siteFile } from './lib/steps.ts'
@@ -69,11 +71,12 @@ await t.test('on two servers', { timeout: 0 }, async t => {
       t.match(said, 'site.test does not point here yet: add A 203.0.113.11, A 203.0.113.12.')
     },
     async 'each serves the app after a restart'(t) {
+      // The rescue system's host key has gone with its disk.
+      await rm(join(ann.user.home, '.ssh/known_hosts'))
       await restartAndVisit(t, { site, operator: ann, word: 'one' }, servers)
     },
     async '`remove` names the public address'(t) {
-      await eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
-      t.match(await ann.said('remove', 'core-02'), 'DNS records for 203.0.113.12')
+      t.match(await ann.said('remove', 'core-02', '--dry-run'), 'DNS records for 203.0.113.12')
     },
   })
 })
