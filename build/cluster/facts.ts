@@ -169,17 +169,8 @@ export function readFacts(output: string): Facts {
   const word = (name: keyof typeof COMMANDS, at: number) =>
     (sections[name] ?? '').trim().split(/\s+/)[at] ?? ''
   const kibibytes = (name: keyof typeof COMMANDS, at: number) => (Number(word(name, at)) || 0) * 1024
-  const ofNetwork = Object.fromEntries(
-    Object.keys(NETWORK_COMMANDS).map(name => [name, sections[`network-${name}`] ?? '']),
-  )
-  const network = readNetwork(ofNetwork)
   const hostKey = findLogins(sections.hostKey ?? '')[0]?.key
   const mounts = readMounts(sections.mounts)
-  // dropbear writes an IPv4 address as IPv6, and a link-local one has its interface.
-  const loginAddress = printable(word('connection', 2).replace(/^::ffff:(?=\d+\.)|%.*/g, '')).slice(
-    0,
-    TEXT_MAX,
-  )
   return {
     system: text('system') || 'an unknown system',
     systemId: text('systemId'),
@@ -209,8 +200,7 @@ export function readFacts(output: string): Facts {
     isBusy: word('busy', 0) === 'stopping' || /^activ(e|ating)$/.test(word('busy', 1)),
     disks: readDisks(sections),
     drivers: readDrivers(sections.drivers),
-    network,
-    addresses: readOwnAddresses(ofNetwork, network),
+    ...networkOf(sections),
     runs: [
       ...programsOf(sections.listening),
       ...linesOf(sections.containers).map(name => `container ${name}`),
@@ -218,7 +208,6 @@ export function readFacts(output: string): Facts {
     logins: findLogins(sections.logins ?? ''),
     hostKey: hostKey?.startsWith('ssh-ed25519 ') ? hostKey : undefined,
     sshPort: Number(/^\d{1,5}$/.exec(word('connection', 3))?.[0] ?? 22),
-    ...(loginAddress && { loginAddress }),
     owners: linesOf(sections.owners).flatMap(line => decodeIdentity(line) ?? []),
     ...(text('systemId') === 'orlop' && {
       orlop: {
@@ -233,6 +222,17 @@ export function readFacts(output: string): Facts {
 }
 
 type Sections = Readonly<Record<string, string>>
+
+function networkOf(sections: Sections): Pick<Facts, 'network' | 'addresses' | 'loginAddress'> {
+  const own = Object.fromEntries(
+    Object.keys(NETWORK_COMMANDS).map(name => [name, sections[`network-${name}`] ?? '']),
+  )
+  const network = readNetwork(own)
+  const [, , said = ''] = (sections.connection ?? '').trim().split(/\s+/)
+  // dropbear writes an IPv4 address as IPv6, and a link-local one has its interface.
+  const loginAddress = printable(said.replace(/^::ffff:(?=\d+\.)|%.*/g, '')).slice(0, TEXT_MAX)
+  return { network, addresses: readOwnAddresses(own, network), ...(loginAddress && { loginAddress }) }
+}
 
 /** `startOf` returns how the running kernel was started, and whether it can start another. */
 function startOf(sections: Sections): Pick<Facts, 'isUefi' | 'hasBootLoader' | 'kexec' | 'needsKexecTools'> {
