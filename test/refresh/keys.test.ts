@@ -35,7 +35,7 @@ t.test('only the new keys sign afterwards, and the builder never has the root ke
   await cp(at('copy'), at('served'), { recursive: true })
   const [old, names] = await equip('old')
   t.strictSame(names, ['release-1.key', 'channel-1.key'])
-  await t.rejects(old.rotate(), /a new list of keys has to be signed by/)
+  await t.rejects(old.rotate(), /lacks the cluster's root key/)
   debian.upload('sudo', 0, false)
   const second = await old.make(debian.builder, { isQuick: true })
   await old.offer([first])
@@ -53,7 +53,7 @@ t.test('only the new keys sign afterwards, and the builder never has the root ke
     [[second, true]],
   )
   t.ok(channels.get('stable').isCurrent)
-  await t.rejects(old.offer(), /has to be signed by 1 of release-2/)
+  await t.rejects(old.offer(), /lacks the cluster's signing keys/)
   const [next] = await equip('new')
   await next.offer()
   t.strictSame((await next.contentsOf(second)).shipped.length, 5, 'what the old key has recorded can be read')
