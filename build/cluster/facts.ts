@@ -27,7 +27,7 @@ export interface Facts {
   machineId: string
   uptimeS: number
   memoryBytes: number
-  /** What is free of it. Absent if the kernel does not say. */
+  /** The memory that is free. Absent if the kernel does not say. */
   availableBytes?: number
   /** The memory that the old system holds back for a crash kernel. Orlop has it too. */
   crashBytes?: number

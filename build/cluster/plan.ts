@@ -66,7 +66,7 @@ export interface Planned {
   needsNewKey: boolean
   /** The address or name to which the user's ssh has connected. */
   reachedAt?: string
-  /** What the user should know, and is no reason against it. */
+  /** Remarks for the plan, none of which is a refusal. */
   notes?: string[]
 }
 

@@ -1,4 +1,4 @@
-// What ssh, a server or sudo says when no script can run as root, and the way out. They have no statuses that tell their
+// The refusals of ssh, a server or sudo to run a script as root, and the way out. They have no statuses that tell their
 // failures apart, so their words decide. Words that no rule knows are still shown.
 
 import { printable } from '#lib/printable.ts'

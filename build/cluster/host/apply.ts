@@ -33,7 +33,7 @@ export interface ApplyOptions {
   rekeys?: boolean
 }
 
-/** What becomes of the signing keys. With `wait` they should be replaced, but this computer cannot, and does the rest. */
+/** The fate of the signing keys. With `wait` they should be replaced, but this computer cannot, and does the rest. */
 type Keys = 'keep' | 'rotate' | 'rekey' | 'wait'
 
 /** `rekey` is `apply --rotate` for somebody who lacks the root key. @throws UserError */

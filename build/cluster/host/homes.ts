@@ -1,4 +1,4 @@
-// What apps lose when a machine is removed.
+// The data and backups that apps lose when a machine is removed.
 
 import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
 import { printable } from '#lib/printable.ts'

@@ -218,7 +218,7 @@ async function takeOut(
   }
   if (leavesKeys) {
     if (builderOf(settings) === undefined) await staying.run(FORGET_REPORT)
-    // Whoever has the root key learns from the folder that the builder's keys are still to be revoked.
+    // The folder tells the root key's holder that the builder's keys are still to be revoked.
     await folder.setExposedBy(folder.exposedBy ?? name)
   }
   await folder.forget(name, settings)
