@@ -9,6 +9,7 @@ import { type Contents, changesBetween, contentsOf, inputsOf } from '../../build
 import type { Look, LookWish } from '../../build/refresh/host/look.ts'
 import { warningsOn } from '../../build/refresh/warnings.ts'
 import { DAY_MS } from '../../build/release/time.ts'
+import type { Extension } from '../../update-engine/extensions/document.ts'
 import { madeUpSlot } from '../lib/release.ts'
 
 export const SOURCES = ['glibc', 'linux', 'openssl', 'sudo', 'systemd']
@@ -58,7 +59,11 @@ export class MadeUpDebian {
       const { root, words } = await madeUpSlot(job.out, { version: job.version, blocks })
       await copyFile(root.path, join(job.out, 'root.img'))
       for (const name of ['vmlinuz', 'initrd', ...KIT_FILES]) await writeFile(join(job.out, name), name)
-      parts.slot = { system, words, dataSize: root.dataSize, verity: root.verity, extensions: [] }
+      const { dataSize, verity } = root
+      const same = { type: 'extension', version: job.version, arch: job.arch ?? 'amd64', summary: '', verity }
+      const extensions = job.extensions.map(name => ({ ...same, name, units: [], packages: [] }) as Extension)
+      for (const name of job.extensions) await copyFile(root.path, join(job.out, `${name}.ext`))
+      parts.slot = { system, words, dataSize, verity, extensions }
     }
     await writeFile(join(job.out, PARTS_FILE), JSON.stringify(parts))
   }

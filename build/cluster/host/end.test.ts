@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { accepted, releaseFix, servedBy } from '../../../test/lib/servers/agent.ts'
 import { changesIn, dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts'
-import { failing, Rig } from '../../../test/lib/servers/rig.ts'
+import { erasing, failing, Rig } from '../../../test/lib/servers/rig.ts'
 import { erased, members } from '../../../test/lib/servers/world.ts'
 import { Unreachable } from './shell.ts'
 
@@ -84,6 +84,20 @@ t.test('a last machine that does not answer is given up only with --lose-data, a
   })
   t.strictSame(changesIn(steps), [])
   t.match(printed.at(-1), /To start it over, reinstall it at the provider/)
+})
+
+t.test('a new machine does not wait for an extension that its release lacks', async t => {
+  const [ended, growing] = [one.copy(), await Rig.created(t, 1, '', 1)]
+  await ended.must('remove core-01 --yes')
+  for (const [rig, line, name] of [
+    [ended, AGAIN, 'core-01'],
+    [growing, `add ${erasing(2)}`, 'core-02'],
+  ]) {
+    rig.edit('cluster.yml', '- ingress', '- ingress\n  - tree')
+    const { printed, steps } = await rig.must(line)
+    t.ok(printed.includes(`${name} gets tree with its next update; see \`orlop cluster update\`.`))
+    t.ok(steps.includes(`${name}: waiting for its services (backup ingress)`))
+  }
 })
 
 t.test('a computer without the keys is refused at once, and starts over after `rekey`', async t => {

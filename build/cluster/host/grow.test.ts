@@ -177,7 +177,7 @@ t.test(
       /members do not change: promoting core-02: not in sync/,
     )
     const unready = one.copy()
-    const before = step => (step === 'core-03: waiting for its services' ? 'mesh.service' : undefined)
+    const before = step => (step.startsWith('core-03: waiting for its services') ? 'mesh.service' : undefined)
     t.match((await unready.type(add, { before })).error, /core-03: mesh.service is not ready/)
     t.strictSame(members(unready.world), ['1'])
   },

@@ -138,3 +138,12 @@ mv .root.img.part root.img`
 export async function hasChannel(session: Session, server: Machine): Promise<boolean> {
   return (await listThere(session, server)).has(channelPath(CHANNEL, session.releases.arch))
 }
+
+/** `listServed` asks a machine once. The result returns the names of the files that it has of a release. */
+export async function listServed(session: Session, server: Machine): Promise<(version: string) => string[]> {
+  const paths = [...(await listThere(session, server)).keys()]
+  return version => {
+    const folder = `${releaseFolder(version, session.releases.arch)}/`
+    return paths.flatMap(path => (path.startsWith(folder) ? path.slice(folder.length) : []))
+  }
+}

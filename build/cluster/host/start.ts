@@ -12,6 +12,7 @@ import { updateUrl } from '../user-data.ts'
 import { configure, pendingOf } from './configure.ts'
 import { NO_MAJORITY, survey } from './machines.ts'
 import { settleMembers } from './members.ts'
+import { listServed } from './mirror.ts'
 import { settleRoot } from './rekey.ts'
 import { stock, updateServerOf } from './serve.ts'
 import { type Look, type Session, shown, sideBySide, until, watchProgress } from './session.ts'
@@ -83,7 +84,11 @@ export async function join(
   }
   await prepareUpdateServer(session, cluster)
   // A machine becomes a member only when it is known to reach the others.
-  await sideBySide(newcomers, machine => untilReady(session, machine), 'type the command again')
+  await sideBySide(
+    await withExtensions(session, cluster, newcomers),
+    ([machine, extensions]) => untilReady(session, machine, extensions),
+    'type the command again',
+  )
   return await shown(session, "Checking etcd's members", () => settleMembers(session))
 }
 
@@ -110,11 +115,34 @@ export async function prepareUpdateServer(session: Session, cluster: readonly Su
   )
 }
 
-async function untilReady(session: Session, machine: Machine): Promise<void> {
+/** `withExtensions` pairs each machine with the folder's extensions that the update server has for its release. */
+async function withExtensions(
+  session: Session,
+  cluster: readonly Surveyed[],
+  machines: readonly Machine[],
+): Promise<[Machine, string[]][]> {
+  const { extensions, updateServer } = session.folder.settings
+  const find = (name: string | undefined) => answering(cluster).find(({ machine }) => machine.name === name)
+  const server = machines.length > 0 ? find(updateServer) : undefined
+  const filesOf = server && (await listServed(session, server.machine))
+  return machines.map(machine => {
+    const version = find(machine.name)?.seen.version
+    const files = version === undefined ? undefined : filesOf?.(version)
+    // An extension may be new in the folder, and the release of a machine that was reset long ago may be deleted.
+    const later = extensions.filter(name => files?.includes(`extension-${name}.img`) === false)
+    if (later.length > 0)
+      session.print(
+        `${machine.name} gets ${later.join(', ')} with its next update; see \`orlop cluster update\`.`,
+      )
+    return [machine, extensions.filter(name => !later.includes(name))]
+  })
+}
+
+async function untilReady(session: Session, machine: Machine, extensions: readonly string[]): Promise<void> {
   const shell = await session.reach.machine(machine)
   const isNew = watchProgress()
   const look = async (): Promise<Look<undefined>> => {
-    const why = printable(await shell.run(lackScript(session.folder.settings.extensions))).trim()
+    const why = printable(await shell.run(lackScript(extensions))).trim()
     return why === '' ? { value: undefined } : { why, isWorking: isNew(why) }
   }
   const late = (unit: string) =>

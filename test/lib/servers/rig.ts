@@ -40,6 +40,7 @@ const SUBJECTS: Record<string, RegExp> = {
   'setting up the builder': /rm -rf (program|keys)|(skipsRehearsal)/g,
   'confirming the configuration': /(applied)\.json\.new\)|rm -f \S+(unfinished)/g,
   'holding the reboot lock': /^for id in (.*); do$/gm,
+  'waiting for its services': /--quiet '?orlop-extension@([\w-]+)/g,
   installing: /^for disk in (.*); do$/gm,
 }
 
