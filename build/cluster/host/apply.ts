@@ -17,7 +17,7 @@ import {
   withLock,
 } from './machines.ts'
 import { stepFor } from './members.ts'
-import { exposedLine, makeKeys, rekeyLines, rootless, settleRoot } from './rekey.ts'
+import { exposedLine, makeKeys, rekeyLines, rootless, settleRoot, unfinishedLine } from './rekey.ts'
 import { stock, updateServerOf } from './serve.ts'
 import { confirm, refuse, type Session, shown } from './session.ts'
 import { join } from './start.ts'
@@ -91,6 +91,8 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
       "Whoever had a login may know the cluster's secrets: replace them with `orlop cluster apply --rotate`.",
     )
   if (keys === 'wait') print(`Note that ${exposedLine(folder.exposedBy!)}.`)
+  if (!options.rotates && folder.unfinished !== undefined)
+    print(`Note that ${unfinishedLine(folder.unfinished)}.`)
   const again =
     keys === 'rekey' ? 'the others have the new root key; run `orlop cluster apply`' : 'apply again'
   refuse(awayLines(cluster), `${again} when it is back, or remove it`)
@@ -148,6 +150,8 @@ async function change(
   needDescent(session, cluster, options.overrules, options.rekeys)
   // The command would end well, though such a machine had kept a login that the plan revokes.
   refuse(awayLines(cluster))
+  // The mesh's secret is replaced last, and no machine shows that this is still to come.
+  if (options.rotates) await folder.setUnfinished(keys === 'rekey' ? 'rekey' : 'apply --rotate')
   // This comes before the record, which is how a command that is typed again knows who has had the keys.
   if (keys === 'rotate') await replaceKeys(session, cluster, folder.settings)
   if (keys === 'rekey') await makeKeys(session, cluster)
@@ -176,5 +180,6 @@ async function change(
   if (options.rotates) {
     const shell = await session.reach.machine((speaker ?? answering(joined)[0]!).machine)
     await shown(session, "Replacing the mesh's secret", () => shell.run(ROTATE))
+    await folder.setUnfinished(undefined)
   }
 }

@@ -32,7 +32,8 @@ t.test('the plan says what is lost, and the end what to type', async t => {
   t.strictSame((await one.copy().must('remove core-01 --yes')).printed, [
     'core-01 is the last machine, so THE CLUSTER ENDS.',
     "It is reset: ALL ITS DATA IS DELETED, with every app, secret and backup on it, and etcd's keys.",
-    'Only backups off-site stay, and their kit restores them. This computer keeps the keys, and gets the releases.',
+    'No backups are off-site, so nothing can be restored.',
+    'The folder loses machines/core-01/, with 00-card-020000000001.network.',
     `core-01 is removed, and the cluster has ended. \`orlop cluster ${AGAIN}\` starts it over. Commit cluster to git.`,
   ])
   await refuses(t, one, 'remove core-01 --lose-data', /no terminal to ask at; add --yes/)
@@ -43,11 +44,16 @@ t.test("an app's data stays without --lose-data, also if it comes during the que
   const rig = one.copy()
   const deploy = at(/^user:/, () => void Object.assign(rig.world, { apps: shop }))
   const message =
-    /core-01 has the data of shop\. Add --lose-data; `orlop cluster fleetctl export shop > shop\.tar`/
+    /core-01 has the data of shop\. Add --lose-data, or save it first:.*stop shop\n.*export shop > shop\.tar/s
   await refuses(t, rig, 'remove core-01', message, { ...deploy, answer: 'remove core-01' })
   await refuses(t, rig, 'remove core-01 --yes', message)
   await refuses(t, one, 'remove core-01 --yes', /cannot tell which apps/, failing(/listing the apps/))
-  await rig.must('remove core-01 --yes --lose-data')
+  const listing = JSON.stringify({ apps: shop, backups: { apps: [], offsite: {} } })
+  const { printed } = await rig.must(
+    'remove core-01 --yes --lose-data',
+    at(/listing the apps/, () => listing),
+  )
+  t.match(printed.slice(2, 4), ['THE DATA OF shop ON core-01 IS GIVEN UP.', /off-site stay.*--kit FILE/])
   t.equal(rig.world.at(1).files.size, 0)
 })
 

@@ -5,7 +5,7 @@ import { resetScript } from '../scripts/members.ts'
 import type { Machine, Settings } from '../settings.ts'
 import { lastRecord, type Surveyed } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
-import { listApps, whyHome } from './homes.ts'
+import { homeLine, listApps, offsiteLine, whyHome } from './homes.ts'
 import type { Found } from './look.ts'
 import { NOT_OURS, needDescent, survey } from './machines.ts'
 import { pull } from './mirror.ts'
@@ -34,17 +34,18 @@ export async function endCluster(
   const { machine, seen, trouble } = last
   const { name } = machine
   refuse(await whyNoEnd(session, last, options))
+  const network = Object.keys(folder.networkOf(name))
   print(`${name} is the last machine, so THE CLUSTER ENDS.`)
   if (seen !== undefined) {
     print("It is reset: ALL ITS DATA IS DELETED, with every app, secret and backup on it, and etcd's keys.")
-    print(
-      'Only backups off-site stay, and their kit restores them. This computer keeps the keys, and gets the releases.',
-    )
+    const apps = await listing(session, machine, options)
+    for (const line of [...homeLine(apps, machine), offsiteLine(apps)]) print(line)
   } else if (trouble === NOT_OURS) print('It has left the cluster already, so only the folder changes.')
   else
     print(
       'It does not answer, so only the folder changes. Its disk keeps all data: erase it at the provider.',
     )
+  if (network.length > 0) print(`The folder loses machines/${name}/, with ${network.join(', ')}.`)
   if (options.isDryRun) return
   if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
   if (seen !== undefined) {
@@ -54,6 +55,7 @@ export async function endCluster(
   }
   // The history goes first. A folder that has one and no machine would never found etcd again.
   await folder.setHistory([])
+  await folder.setUnfinished(undefined)
   await folder.forget(name, settings)
   const isSpare =
     seen === undefined ? trouble === NOT_OURS : (await releases.offered()).includes(seen.version)
@@ -75,12 +77,15 @@ async function whyNoEnd(
     return [
       `${name} is the last machine, and is unreachable: ${trouble}; to give the cluster up, add --lose-data`,
     ]
-  // A trial that is started over may never have come as far as to run apps.
-  const listing = await listApps(session, machine, options).catch((error: unknown) => {
+  return whyHome(await listing(session, machine, options), machine, undefined)
+}
+
+/** A trial that is started over may never have come as far as to run apps. */
+function listing(session: Session, machine: Machine, options: EndOptions): ReturnType<typeof listApps> {
+  return listApps(session, machine, options).catch((error: unknown) => {
     if (!(error instanceof UserError) || error instanceof Unreachable) throw error
     return {}
   })
-  return whyHome(listing, machine, undefined)
 }
 
 /** `reset` returns when the machine is back without its data. No lock can be held through its restart. */

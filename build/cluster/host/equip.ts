@@ -189,10 +189,20 @@ async function equip(
   return true
 }
 
-async function compare({ folder }: Session, machine: Machine, old: Order | undefined, work: string) {
+async function compare(
+  { folder, releases }: Session,
+  machine: Machine,
+  old: Order | undefined,
+  work: string,
+) {
   const { id, architecture, variant, extensions, window } = folder.settings
   const archives = await packFolder(work, folder.path)
   const root = await folder.rootVersion()
+  if (root === 0 && (old?.root ?? 0) > 0)
+    throw new UserError(
+      `${folder.shown('keys/root')} is missing`,
+      `restore it from git, or copy ${join(releases.keys, 'root')} there, or run \`orlop cluster rekey\``,
+    )
   if (root < (old?.root ?? 0))
     throw new UserError(
       `a colleague has replaced the keys, and ${folder.shown('keys/root')} lacks that`,

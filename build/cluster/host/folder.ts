@@ -26,10 +26,13 @@ export const LOGINS_FILE = 'authorized_keys'
 const HOSTS_FILE = 'known_hosts'
 const USER_DATA_FILE = 'user-data.yml'
 const EXPOSED_FILE = 'keys/exposed'
+const UNFINISHED_FILE = 'keys/unfinished'
 /** Every machine keeps a copy, which each command reads. */
 const FOLDER_BYTES_MAX = 2 << 20
 /** Notes, hidden files and editors' backups. */
 const UNRELATED = /^[.#]|~$|\.(md|bak|orig|new)$/
+
+type Rotation = 'rekey' | 'apply --rotate'
 
 /** `Folder` is a cluster's folder. It holds no secret. Changes are on the disk when their promise resolves. */
 export class Folder {
@@ -42,6 +45,8 @@ export class Folder {
   chain = 1
   /** A builder that was removed without the root key, and whose signing keys are therefore still valid. */
   exposedBy: string | undefined
+  /** The command that has begun to replace the cluster's secrets, and has not ended. */
+  unfinished: Rotation | undefined
   readonly #files: Map<string, string>
   /** Servers are worked on side by side, and their changes are written in order. */
   #writing: Promise<void> = Promise.resolve()
@@ -86,6 +91,8 @@ export class Folder {
     folder.chain = await newestChain(join(folder.keys, 'root'))
     const exposed = await read(EXPOSED_FILE)
     folder.exposedBy = exposed === undefined ? undefined : printable(exposed.trim())
+    const begun = (await read(UNFINISHED_FILE))?.trim()
+    if (begun !== undefined) folder.unfinished = begun === 'rekey' ? begun : 'apply --rotate'
     return folder
   }
 
@@ -189,17 +196,26 @@ export class Folder {
     await this.setHostKey(machine, undefined)
   }
 
-  async setExposedBy(machine: string | undefined): Promise<void> {
+  setExposedBy(machine: string | undefined): Promise<void> {
     this.exposedBy = machine
-    if (machine === undefined) return await rm(join(this.path, EXPOSED_FILE), { force: true })
-    await mkdir(this.keys, { recursive: true })
-    await replaceFile(join(this.path, EXPOSED_FILE), `${machine}\n`)
+    return this.#mark(EXPOSED_FILE, machine)
+  }
+
+  setUnfinished(command: Rotation | undefined): Promise<void> {
+    this.unfinished = command
+    return this.#mark(UNFINISHED_FILE, command)
   }
 
   async setHistory(history: string[]): Promise<void> {
     if (history.join() === this.history.join()) return
     this.history = history
     await replaceFile(join(this.path, HISTORY_FILE), history.map(line => `${line}\n`).join(''))
+  }
+
+  async #mark(name: string, line: string | undefined): Promise<void> {
+    if (line === undefined) return await rm(join(this.path, name), { force: true })
+    await mkdir(this.keys, { recursive: true })
+    await replaceFile(join(this.path, name), `${line}\n`)
   }
 
   #put(name: string, text: string): Promise<void> {

@@ -1,6 +1,7 @@
 // `create` and `add`. They are one procedure, which does what is still missing.
 
 import { UserError } from '#lib/errors.ts'
+import { RELEASE_FILE } from '../../../update-engine/release/places.ts'
 import { gigabytes } from '../disks.ts'
 import { BUILD_TOOLS } from '../facts.ts'
 import { meansServer } from '../names.ts'
@@ -14,7 +15,7 @@ import { settleBuilder } from './equip.ts'
 import type { Found } from './look.ts'
 import { needDescent, record, survey, withLock } from './machines.ts'
 import { stepFor } from './members.ts'
-import { pull } from './mirror.ts'
+import { listServed, pull } from './mirror.ts'
 import { recordOrlop } from './orlop.ts'
 import { type Prepared, prepare, type Wishes } from './prepare.ts'
 import { updateServerOf } from './serve.ts'
@@ -43,6 +44,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
   const { folder, print } = session
   const prepared = await prepare(session, options, async (servers, cluster) => [
     ...whyNoRelease(session, servers, cluster),
+    ...(await whyLostRelease(session, servers, cluster)),
     ...(await whyNoStart(session, servers, cluster)),
     ...(await options.refusals()),
   ])
@@ -160,7 +162,7 @@ async function findRelease(
     if (!(await releases.versions()).includes(wanted))
       throw new UserError(
         `neither this computer nor the cluster has release ${wanted}`,
-        'run `orlop cluster update --now`, and make a new disc',
+        'type the command again',
       )
   }
   return version
@@ -210,4 +212,29 @@ function whyNoRelease(
   const builds =
     cluster.length === 0 && servers.length > 0 && servers.every(({ facts }) => facts.orlop === undefined)
   return builds && whyNotHere() !== undefined && bestBuilder(servers) === undefined ? [noBuilder()] : []
+}
+
+/** `whyLostRelease` refuses to erase a server for a release that has died with its builder, or is deleted. */
+async function whyLostRelease(
+  session: Session,
+  servers: readonly Found[],
+  cluster: readonly Surveyed[],
+): Promise<string[]> {
+  const { releases, folder } = session
+  const server = answering(cluster).find(({ machine }) => machine.name === folder.settings.updateServer)
+  if (server === undefined) return []
+  const running = commonVersion(answering(cluster).map(({ seen }) => seen.version))!
+  const here = await releases.versions()
+  const lacking = servers
+    .filter(({ facts }) => !facts.orlop?.isOnDisk)
+    .map(({ facts }) => ({ version: facts.orlop?.version ?? running, isDisc: facts.orlop !== undefined }))
+    .filter(({ version }) => !here.includes(version))
+  if (lacking.length === 0) return []
+  const filesOf = await listServed(session, server.machine)
+  const lines = lacking.flatMap(({ version, isDisc }) =>
+    filesOf(version).includes(RELEASE_FILE)
+      ? []
+      : `neither this computer nor the cluster has release ${version}; run \`orlop cluster update --now\` first${isDisc ? ', and start the server from a new disc, or its old system' : ''}`,
+  )
+  return [...new Set(lines)]
 }

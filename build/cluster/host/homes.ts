@@ -34,12 +34,28 @@ export function whyHome(
     .map(app => {
       const name = printable(app.name)
       if (other === undefined)
-        return `${machine.name} has the data of ${name}. Add --lose-data; \`orlop cluster fleetctl export ${name} > ${name}.tar\` saves it first`
+        return `${machine.name} has the data of ${name}. Add --lose-data, or save it first:${typed([`stop ${name}`, `export ${name} > ${name}.tar`])}`
       const hasPoint =
         backups?.apps.some(({ name, last }) => name === app.name && last !== undefined) === true
-      const steps = stepsOff(app, other.name, hasPoint).map(step => `\n    orlop cluster fleetctl ${step}`)
-      return `${machine.name} has the data of ${name}. Add --lose-data, or move it:${steps.join('')}\n `
+      return `${machine.name} has the data of ${name}. Add --lose-data, or move it:${typed(stepsOff(app, other.name, hasPoint))}`
     })
+}
+
+function typed(steps: readonly string[]): string {
+  return `${steps.map(step => `\n    orlop cluster fleetctl ${step}`).join('')}\n `
+}
+
+/** `homeLine` names the apps whose data `--lose-data` gives up. */
+export function homeLine({ apps = [] }: Partial<AppsBody>, { name, machineId }: Machine): string[] {
+  const own = apps.filter(({ home }) => home?.id === machineId).map(app => app.name)
+  return own.length === 0 ? [] : [`THE DATA OF ${printable(own.join(', '))} ON ${name} IS GIVEN UP.`]
+}
+
+/** `offsiteLine` says which backups outlive a cluster. */
+export function offsiteLine({ apps, backups }: Partial<AppsBody>): string {
+  return apps !== undefined && backups?.offsite === undefined
+    ? 'No backups are off-site, so nothing can be restored.'
+    : 'Only backups off-site stay, and only their kit restores them. `orlop cluster fleetctl backups --kit FILE` writes it.'
 }
 
 /** `stepsOff` returns the commands that give an app another home. Only a deployed one can be moved. */

@@ -59,7 +59,10 @@ export function needAnswer(cluster: readonly Surveyed[]): void {
   if (first === undefined)
     throw new UserError('the cluster has no machine yet', 'run `orlop cluster create USER@HOST`')
   if (answering(cluster).length === 0)
-    throw new UserError(`no machine answers; ${first.machine.name}: ${first.trouble}`)
+    throw new UserError(
+      `no machine answers; ${first.machine.name}: ${first.trouble}`,
+      'if all are lost for good, see docs/production.md, "When the majority is lost"',
+    )
 }
 
 /** `whyOldChain` returns the reason against a folder from before `rekey`. Machines refuse what its keys sign. */

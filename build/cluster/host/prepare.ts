@@ -122,7 +122,9 @@ function chooseKind(
     folder.isNew && ARCHITECTURES[arch].hasBios && found.some(({ facts }) => facts.kind === 'metal')
   const variant = wishes.variant ?? (isMetal ? 'metal' : folder.settings.variant)
   if (variant !== folder.settings.variant && (cluster.length > 0 || found.some(({ facts }) => facts.orlop)))
-    refusals.push(`--variant is for a new cluster, and this one runs ${folder.settings.variant}`)
+    refusals.push(
+      `--variant is for a new cluster on servers without Orlop, and this one has ${folder.settings.variant}; leave it out, or reinstall the servers at the provider`,
+    )
   const builder = wishes.builder ?? folder.settings.builder
   if (builder !== folder.settings.builder && folder.history.length > 0)
     refusals.push(

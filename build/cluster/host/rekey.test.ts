@@ -76,6 +76,8 @@ t.test('cut off between its changes, it is ended by `rekey` or by `apply`', asyn
     }
     t.match((await rig.type('rekey --yes', { before })).error, /it has failed/, cut)
     await rig.must(at % 2 === 0 ? 'rekey --yes' : 'apply --yes')
+    const told = (await rig.must('status')).printed.some(line => /^problem: .*rekey` was cut off/.test(line))
+    t.equal(told, at % 2 === 1, "only `rekey` replaces the mesh's secret, and `status` says so")
     await releaseFix(rig, 1)
     t.strictSame([await onAll(rig, old), await onAll(rig, servedBy(rig, 1))], [[REFUSED], [BOTH]], cut)
   }
@@ -111,6 +113,27 @@ t.test('a dead builder is removed without the key, and `rekey` makes the next on
     t.strictSame(await onAll(one, servedBy(one, 2), [2, 3]), [SECOND], line)
     t.strictSame([await onAll(one, old, [2, 3]), await aboutKeys(one)], [[REFUSED], []])
   }
+})
+
+t.test("`add` is refused at once while the machines' release is lost with its builder", async t => {
+  const rig = owner.copy()
+  const runs = version => [1, 2, 3].map(number => Object.assign(rig.world.at(number), { version }))
+  runs(await releaseFix(rig, 1))
+  rig.world.at(1).isDead = true
+  await rig.must('remove core-01 --yes')
+  const lacks = `has release ${SECOND}; run \`orlop cluster update --now\` first \\(nothing`
+  await refuses(t, rig, `add ${erasing(4)} --dry-run`, new RegExp(lacks))
+  rig.debian.upload('sudo', 0, false)
+  runs(await releaseFix(rig, 2))
+  await rig.must(`add ${erasing(4)}`)
+})
+
+t.test('a folder without its list of keys is told where a copy is', async t => {
+  const rig = owner.copy()
+  rmSync(join(rig.top, 'cluster/keys'), { recursive: true })
+  await refuses(t, rig, 'apply --yes', /cluster\/keys\/root is missing; .*copy keys\/development\/root there/)
+  cpSync(join(rig.top, 'keys/development/root'), join(rig.top, 'cluster/keys/root'), { recursive: true })
+  t.strictSame((await rig.must('apply --yes')).printed, ['The machines are as the folder says.'])
 })
 
 t.test('a removal without the key that is given up leaves the builder at work', async t => {

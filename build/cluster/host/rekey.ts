@@ -84,6 +84,11 @@ export function exposedLine(builder: string): string {
   return `the signing keys on the disk of ${builder} are still valid, and no fix arrives, until you run ${ways}`
 }
 
+/** `unfinishedLine` says what a command leaves that was cut off while it replaced the secrets. */
+export function unfinishedLine(command: string): string {
+  return `\`orlop cluster ${command}\` was cut off, so old secrets may still be valid; type it again`
+}
+
 /** `keyTroubles` returns what `status` says of keys. A colleague needs no root key, so its lack is only a note. */
 export async function keyTroubles(
   { folder, releases }: Session,
@@ -99,6 +104,7 @@ export async function keyTroubles(
         ({ machine }) => `${machine.name} lacks the new root key; run \`orlop cluster apply\``,
       ),
       ...(folder.exposedBy === undefined ? [] : [exposedLine(folder.exposedBy)]),
+      ...(folder.unfinished === undefined ? [] : [unfinishedLine(folder.unfinished)]),
     ],
     notes: [whyOldChain(folder, cluster) ?? [], describeFailure(lack) ?? []].flat(),
   }

@@ -110,7 +110,12 @@ t.test('it keeps the majority', async t => {
   await refuses(t, rig, 'remove core-03 --yes --lose-data', /the etcd of core-02 does not answer/)
   rig.world.at(3).isDead = true
   await refuses(t, rig, 'remove core-03 --yes --lose-data', /no majority/)
-  await refuses(t, rig, 'remove core-01 --yes --lose-data', /no machine answers/)
+  await refuses(t, rig, 'remove core-01 --yes --lose-data', /no majority/)
+  rig.world.at(1).isDead = true
+  await refuses(t, rig, 'remove core-01 --yes --lose-data', /no machine answers.*When the majority is lost/)
+  const two = await Rig.created(t, 2)
+  two.world.at(2).isDead = true
+  await refuses(t, two, 'remove core-01 --yes', /no other machine answers; core-02: .*remove it first/)
 })
 
 t.test("a server at the machine's address that is another one is never reset", async t => {

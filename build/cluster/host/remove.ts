@@ -12,7 +12,7 @@ import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
 import { endCluster } from './end.ts'
 import { replaceKeys, settleBuilder, whyNoNewBuilder } from './equip.ts'
-import { listApps, pointsLine, whyHome } from './homes.ts'
+import { homeLine, listApps, pointsLine, whyHome } from './homes.ts'
 import { firstSurvey, NO_MAJORITY, needAnswer, needDescent, record, survey, withLock } from './machines.ts'
 import { settleMembers, stepFor } from './members.ts'
 import { exposedLine } from './rekey.ts'
@@ -79,9 +79,9 @@ async function removeAmong(
   const { folder, releases, print } = session
   const { name } = machine
   const staying = cluster.filter(one => one.machine !== machine)
-  needAnswer(staying)
+  needAnswer(cluster)
   const speaker = speakerOf(staying)
-  if (speaker === undefined) return refuse([NO_MAJORITY])
+  if (speaker === undefined) return refuse([whyNoSpeaker(cluster, staying)])
   const step = stepFor(session, cluster, name)
   const moves = settings.updateServer !== folder.settings.updateServer
   const isBuilder = builderOf(folder.settings) === name
@@ -102,7 +102,7 @@ async function removeAmong(
   print(
     `etcd then has ${membersWanted(staying.length) > 1 ? 'three members' : 'one member, and no failover'}. The mesh gets a new secret.`,
   )
-  for (const line of pointsLine(listing, machine)) print(line)
+  for (const line of [...homeLine(listing, machine), ...pointsLine(listing, machine)]) print(line)
   if (moves) print(moveLine(folder.settings, settings, lack !== undefined))
   const exposed = exposedLine(folder.exposedBy ?? name)
   if (lack !== undefined) print(`THIS COMPUTER LACKS THE ROOT KEY, so ${exposed}.`)
@@ -135,6 +135,13 @@ async function removeAmong(
   await withLock(session, cluster, work, machine)
   print(`${name} is removed. Commit ${folder.shown('')} to git.`)
   if (lack !== undefined) print(`Note that ${exposed}.`)
+}
+
+/** A machine that is etcd's only member has a majority by itself, and needs another to hand over to. */
+function whyNoSpeaker(cluster: readonly Surveyed[], staying: readonly Surveyed[]): string {
+  const { machine, trouble } = staying[0]!
+  if (speakerOf(cluster) === undefined || answering(staying).length > 0) return NO_MAJORITY
+  return `no other machine answers; ${machine.name}: ${trouble}; start it, or remove it first`
 }
 
 function moveLine(before: Settings, { builder, updateServer }: Settings, lacksKey: boolean): string {
