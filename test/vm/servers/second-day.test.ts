@@ -1,4 +1,5 @@
-// One blank server starts from the disc of `orlop cluster iso`, survives two lock-outs, and takes an update.
+// One blank server starts from the disc of `orlop cluster iso`, survives two lock-outs, takes an update with new keys,
+// and starts over.
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -77,6 +78,8 @@ await t.test('on one server', { timeout: 0 }, async t => {
         await ann.said('update', '--quick', '--locked'),
         /All machines run \d{4}\.\d+\.0, which is up to date/,
       )
+      // The rehearsal and the machine then start from an image that knows only the old root key.
+      t.match(await ann.said('rekey'), 'The new root key goes to core-01.')
       const first = await ann.ssh(core, '. /etc/os-release; echo $VERSION_ID')
       await ann.write({
         'cluster/cluster.yml': (await ann.read('cluster/cluster.yml')).replace(
@@ -84,7 +87,10 @@ await t.test('on one server', { timeout: 0 }, async t => {
           '- ingress\n  - tree',
         ),
       })
-      t.match(await ann.said('update', ...NO_BUILDER, '--quick', '--now'), /The machines run \d{4}\.\d+\.\d/)
+      t.match(
+        await ann.said('update', ...NO_BUILDER, '--quick', '--now'),
+        /Rehearsing the update .*passed.*The machines run \d{4}\.\d+\.\d/s,
+      )
       await ann.said('apply')
       t.not(await ann.ssh(core, '. /etc/os-release; echo $VERSION_ID'), first)
       await eventually('the new extension', async () =>
@@ -97,6 +103,24 @@ await t.test('on one server', { timeout: 0 }, async t => {
       await ann.ssh(core, 'sudo extensionctl remove tree')
       t.match(await ann.said('update', '--back', '--now'), `The machines run ${first}.`)
       t.match(await ann.said('status'), new RegExp(`healthy +member +${first}`))
+    },
+    async 'the cluster starts over with an extension that its release lacks'(t) {
+      t.match(await ann.said('remove', 'core-01'), /THE CLUSTER ENDS.*nothing can be restored/s)
+      await ann.write({
+        'cluster/cluster.yml': (await ann.read('cluster/cluster.yml')).replace(
+          '- ingress',
+          '- ingress\n  - tree',
+        ),
+      })
+      t.match(
+        await ann.said('create', core, ...NO_BUILDER),
+        /core-01 gets tree with its next update.*The cluster has 1 machine/s,
+      )
+      await ann.said('update', ...NO_BUILDER, '--quick', '--now', '--no-rehearsal')
+      await eventually('the extension', async () =>
+        (await ann.ssh(core, 'tree --version')).startsWith('tree'),
+      )
+      await eventually('a healthy cluster', async () => (await ann.type(['status'])).status === 0)
     },
   })
 })
