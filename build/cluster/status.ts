@@ -63,12 +63,18 @@ export function statusScript(machine: Machine, settings: Settings): Script {
   })
 }
 
-/** `statusOf` judges a cluster. `differing` names the machines that are not as the folder says. */
+/**
+ * `statusOf` judges a cluster.
+ *
+ * @param differing names the machines that are not as the folder says
+ * @param waitsForKeys the next builder needs the root key first, which the caller tells
+ */
 export function statusOf(
   settings: Settings,
   cluster: readonly Surveyed[],
   differing: readonly string[],
   nowMs: number,
+  waitsForKeys = false,
 ): Status {
   const speaker = speakerOf(cluster)?.seen
   const problems: string[] = []
@@ -109,7 +115,9 @@ export function statusOf(
   const server = cluster.find(({ machine }) => machine.name === settings.updateServer)
   const group = jsonOf<Group>(server?.seen?.sections.group)
   if (server?.seen !== undefined) problems.push(...updateProblems(server.machine, group, machines))
-  const { problems: late, ...fixes } = fixesOf(settings, cluster, nowMs)
+  if (builderOf(settings) !== undefined && server?.seen && !server.seen.order && !waitsForKeys)
+    problems.push(`${server.machine.name} has no builder; run \`orlop cluster apply\``)
+  const { problems: late, ...fixes } = fixesOf(cluster, nowMs)
   problems.push(...late)
   const { rollout } = group ?? {}
   return {
@@ -143,19 +151,15 @@ function notesOf(settings: Settings, differing: readonly string[]): string[] {
 }
 
 function fixesOf(
-  settings: Settings,
   cluster: readonly Surveyed[],
   nowMs: number,
 ): Pick<Status, 'builder' | 'waiting' | 'problems'> {
-  const own = cluster.find(({ machine }) => machine.name === builderOf(settings))
-  const problems =
-    own?.seen && !own.seen.order ? [`${own.machine.name} has no builder; run \`orlop cluster apply\``] : []
   const text = jsonOf<{ node: { value: string } }>(speakerOf(cluster)?.seen.sections.report)?.node?.value
   const report = decodeReport(text)
-  if (report === undefined) return { builder: null, waiting: [], problems }
+  if (report === undefined) return { builder: null, waiting: [], problems: [] }
   const versions = answering(cluster).map(({ seen }) => seen.version)
   const troubles = [fixesTrouble(report, versions, nowMs) ?? [], warningsOf(report, nowMs)].flat()
-  problems.push(...troubles.map(({ what, why }) => `${what}: ${why}`))
+  const problems = troubles.map(({ what, why }) => `${what}: ${why}`)
   const { memory: _, ...builder } = report
   return { builder, waiting: waitingFixes(report, versions), problems }
 }

@@ -233,7 +233,7 @@ async function status(session: Session, parsed: Arguments): Promise<number> {
   // A mistake in the folder must not hide the state of the machines.
   const mistakes = await mistakesIn(folder, folder.settings, folder.logins)
   const differing = mistakes.length > 0 ? [] : pendingOf(folder, cluster).map(({ machine }) => machine.name)
-  const result = statusOf(folder.settings, cluster, differing, Date.now())
+  const result = statusOf(folder.settings, cluster, differing, Date.now(), folder.exposedBy !== undefined)
   const keys = await keyTroubles(session, cluster)
   result.notes.push(...keys.notes, ...mistakes)
   result.problems.push(...keys.problems)

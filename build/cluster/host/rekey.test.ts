@@ -26,7 +26,8 @@ function lost(from = owner) {
 const onAll = async (rig, files, numbers = [1, 2, 3]) => [
   ...new Set(await Promise.all(numbers.map(number => accepted(rig, number, files)))),
 ]
-const aboutKeys = async rig => (await rig.must('status')).printed.filter(line => /\bkeys?\b/.test(line))
+const aboutKeys = async rig =>
+  (await rig.must('status')).printed.filter(line => /\bkeys?\b|no builder/.test(line))
 
 t.test('each step fails once; then the old keys are refused, and the next release is taken', async t => {
   t.strictSame(await onAll(owner, old), [FIRST])
