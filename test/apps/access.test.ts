@@ -71,6 +71,16 @@ t.test('a policy counts at once, and only on the machines that have it', async t
   await put(second, 'mesh', { secret: 'a'.repeat(64) })
 })
 
+t.test("a mesh.json that cannot be read is named, since a port's reach depends on it", async t => {
+  await put(first, 'mesh', { secret: 'a'.repeat(64), ports: 6379 })
+  t.match(
+    await laptop.fleetctl('apps shop'),
+    /^cannot tell which ports are guarded here: \S+mesh\.json.*ports/m,
+  )
+  await put(first, 'mesh', { secret: 'a'.repeat(64) })
+  t.notMatch(await laptop.fleetctl('apps shop'), 'cannot tell')
+})
+
 t.test('a rollback says who reaches the port that it brings back', async t => {
   await laptop.write({ db: {}, agent: {} })
   t.match(await laptop.fleetctl('deploy --yes'), '  - port 6379  -> db:6379\n')

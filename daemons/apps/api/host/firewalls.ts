@@ -3,8 +3,10 @@
 
 import { json } from 'node:stream/consumers'
 import type { Firewall, Firewalls } from '#lib/apps/access/reach.ts'
+import { describeFailure } from '#lib/errors.ts'
 import { readPolicy } from '#lib/firewall/host/policy.ts'
 import { NO_POLICY, parsePolicy, policyText } from '#lib/firewall/policy.ts'
+import { unlessAbsent } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { DEFAULT_SETTINGS, parseSettings, SETTINGS_FILE } from '../../../mesh/client.ts'
 import type { FleetView } from '../../world.ts'
@@ -88,8 +90,17 @@ export class FirewallWatch {
 }
 
 async function readFirewall(root: string): Promise<Firewall> {
-  const { ports: guarded } = await readText(root + SETTINGS_FILE)
-    .then(text => parseSettings(text, SETTINGS_FILE))
-    .catch(() => DEFAULT_SETTINGS)
-  return { ...(await readPolicy(root)), guarded }
+  return { ...(await readPolicy(root)), ...(await readGuarded(root + SETTINGS_FILE)) }
+}
+
+async function readGuarded(path: string): Promise<Pick<Firewall, 'guarded' | 'meshFailure'>> {
+  try {
+    const text = await unlessAbsent(readText(path))
+    return { guarded: (text === undefined ? DEFAULT_SETTINGS : parseSettings(text, path)).ports }
+  } catch (error) {
+    return {
+      guarded: DEFAULT_SETTINGS.ports,
+      meshFailure: describeFailure(error) ?? `${path}: ${String(error)}`,
+    }
+  }
 }

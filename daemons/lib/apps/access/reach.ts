@@ -12,6 +12,8 @@ export interface Firewall extends Policy {
   guarded?: readonly number[]
   /** Why the policy cannot be read. */
   failure?: string
+  /** Why the mesh's settings cannot be read. `guarded` then has the default ports, which a machine closes in that case. */
+  meshFailure?: string
 }
 
 export interface Firewalls {
@@ -159,8 +161,10 @@ export function portLine(port: PortBody): string {
 /** `firewallNotes` names the machines on which this machine's policy does not hold, if a port is not local. */
 export function firewallNotes(ports: readonly PortBody[], { own, others = new Map() }: Firewalls): string[] {
   if (ports.every(({ reach }) => reach === 'local')) return []
+  const guard =
+    own.meshFailure === undefined ? [] : [`cannot tell which ports are guarded here: ${own.meshFailure}`]
   const isOn = [own, ...others.values()].some(one => typeof one !== 'string' && one.closed)
-  if (!isOn) return []
+  if (!isOn) return guard
   const about = (
     isMeant: (other: Firewall | string) => boolean,
     say: (names: string) => string,
@@ -169,6 +173,7 @@ export function firewallNotes(ports: readonly PortBody[], { own, others = new Ma
     return names.length === 0 ? [] : [say(names.sort().join(', '))]
   }
   return [
+    ...guard,
     ...(own.failure === undefined ? [] : [`the firewall opens no further port here: ${own.failure}`]),
     ...about(
       other => other === 'older',
