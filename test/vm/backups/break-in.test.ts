@@ -7,17 +7,10 @@ import { rehearse, type Victim } from '../../apps/lib/break-in.ts'
 import { findPrograms, Seaweed } from '../../lib/break-in.ts'
 import { PublicCluster } from '../apps/public.ts'
 import { ROOT, testImage } from '../lib/image.ts'
-import { installBackup } from './steps.ts'
+import { IDLE_DB, installBackup } from './steps.ts'
 
 const CORE = 'core-01'
 const ROWS = '/var/lib/docker/volumes/shop_db/_data/rows'
-const db = {
-  image: 'busybox',
-  init: true,
-  command: 'sleep 1000d',
-  volumes: ['db:/data'],
-  deploy: { update_config: { monitor: '1s' } },
-}
 
 const programs = await findPrograms()
 t.setTimeout(0)
@@ -35,7 +28,7 @@ await t.test(
       fleetctl: `ORLOP_HOME=${lab.orlop.home} ${process.execPath} ${join(ROOT, 'build/cli/main.ts')} fleetctl`,
       host: HOST_FROM_GUEST,
       async deploy() {
-        await lab.write({ 'shop/compose.yaml': JSON.stringify({ services: { db }, volumes: { db: {} } }) })
+        await lab.write({ 'shop/compose.yaml': IDLE_DB })
         await lab.said('deploy', '--yes', 'shop/compose.yaml')
       },
       write: text => root(`printf '${text}' > ${ROWS}`),

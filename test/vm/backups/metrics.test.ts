@@ -3,17 +3,10 @@
 import t from 'tap'
 import { Lab } from '../apps/lab.ts'
 import { keptSingle } from '../lib/kept.ts'
-import { backUp, installBackup, runInOrder } from './steps.ts'
+import { backUp, IDLE_DB, installBackup, runInOrder } from './steps.ts'
 
 const CORE = 'core-01'
 const EXPORTER = 'prometheus-node-exporter.service'
-const db = {
-  image: 'busybox',
-  init: true,
-  command: 'sleep 1000d',
-  volumes: ['db:/data'],
-  deploy: { update_config: { monitor: '1s' } },
-}
 
 t.setTimeout(0)
 await t.test('on one machine', { timeout: 0 }, async t => {
@@ -38,7 +31,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
       t.equal(await root(`stat -c %U /proc/$(systemctl show -P MainPID ${EXPORTER})`), 'prometheus\n')
     },
     async 'it has the figures of an app and of its backup'(t) {
-      await lab.write({ 'shop/compose.yaml': JSON.stringify({ services: { db }, volumes: { db: {} } }) })
+      await lab.write({ 'shop/compose.yaml': IDLE_DB })
       t.match(await lab.shown('deploy', '--yes', 'shop/compose.yaml'), /^0 /)
       await backUp(lab, 'shop')
       await untilScraped(/^orlop_backup_timestamp_seconds\{app="shop"\} 1\./m)

@@ -2,6 +2,20 @@ import type { Test } from 'tap'
 import type { BackupRow, BackupsBody } from '#lib/apps/backup/shapes.ts'
 import type { Lab } from '../apps/lab.ts'
 
+/** A Compose file whose one service has a volume, and writes nothing to it. */
+export const IDLE_DB = JSON.stringify({
+  services: {
+    db: {
+      image: 'busybox',
+      init: true,
+      command: 'sleep 1000d',
+      volumes: ['db:/data'],
+      deploy: { update_config: { monitor: '1s' } },
+    },
+  },
+  volumes: { db: {} },
+})
+
 /** `runInOrder` runs steps until one fails. */
 export async function runInOrder(
   t: Test,
