@@ -136,9 +136,11 @@ t.test('a full backup machine forgets no point, and refuses new ones', LONG, asy
     [await points(), cluster.containers.filter(name => name.startsWith('shop.'))],
     [before, ['shop.db.r1.1']],
   )
-  for (const number of [2, 3]) await setFree(site.machine(number).root, undefined)
+  // core-03 stays full, since the try after a refusal goes to another machine if one has room.
+  await setFree(site.machine(2).root, undefined)
   await untilTroubles()
   t.match(await fleetctl('backup shop'), /^0 .*is on core-02/s)
+  await setFree(site.machine(3).root, undefined)
 })
 
 t.test('another backup machine takes over, and collects the points of the first', LONG, async t => {
