@@ -95,7 +95,7 @@ await t.test('on two servers', { timeout: 0, skip: releasedIsMissing }, async t 
     const closing = [
       ...new Set(said.match(/(?<=CLOSES ).*/g)?.map(line => line.replace(/(?<=container).*/, ''))),
     ]
-    t.strictSame(closing, ['port 5000/udp of container', "port 6379 of site's web"])
+    t.strictSame(closing.sort(), ['port 5000/udp of container', "port 6379 of site's web"])
     for (const server of servers) {
       await untilOpen(server, 8080)
       t.equal(await knock(server, 6379), false, server.name)
