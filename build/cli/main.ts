@@ -11,7 +11,6 @@ import {
   asUsage,
   type CliContext,
   type Command,
-  commandHelp,
   flagsKeptByNpm,
   parseCommandLine,
   refuseCautionKeptByNpm,
@@ -19,6 +18,7 @@ import {
 } from './command.ts'
 import { keepCacheBound } from './host/cache.ts'
 import { COMMANDS } from './host/commands.ts'
+import { help, pageOf } from './host/help.ts'
 import { TickingScreen } from './host/ticker.ts'
 import { terminalProgress } from './terminal.ts'
 
@@ -47,9 +47,10 @@ const call = process.env.ORLOP_COMMAND || IN_CHECKOUT
 async function main(words: string[]): Promise<number> {
   // pnpm passes on the `--` of `pnpm run orlop -- status`, which npm removes.
   const [name, ...rest] = words[0] === '--' ? words.slice(1) : words
-  if (name === undefined || name === '--help' || name === '-h' || name === 'help') return answer(help(rest))
+  if (name === undefined || name === '--help' || name === '-h' || name === 'help')
+    return answer(help(rest, findCommand, call))
   const command = findCommand(name === '--version' || name === '-v' ? 'version' : name)
-  if (asksForHelp(command, rest)) return answer(commandHelp(command))
+  if (asksForHelp(command, rest)) return answer(pageOf(command, rest))
   for (const line of flagsKeptByNpm(command, process.env)) warn(line)
   const parsed = parseCommandLine(command, rest)
   refuseCautionKeptByNpm(command, parsed, process.env)
@@ -60,15 +61,6 @@ async function main(words: string[]): Promise<number> {
   const status = await command.run(parsed, context)
   await keepCacheBound(context.progress)
   return status
-}
-
-function help(words: string[]): string {
-  const [topic, ...more] = words.filter(word => word !== 'help' && word !== '--help' && word !== '-h')
-  if (topic === undefined) return overview()
-  const command = findCommand(topic)
-  // `help keys init` is a fair question, and the command's help answers it.
-  if (more.every(word => command.actions?.includes(word))) return commandHelp(command)
-  throw new UsageError('help: name one command', 'usage: orlop help [COMMAND]')
 }
 
 function warn(line: string): void {
@@ -109,34 +101,6 @@ function findCommand(name: string): Command {
   const advice = near === undefined ? `it has ${names.join(', ')}` : `did you mean '${near}'?`
   const hint = name.startsWith('-') && near === undefined ? 'flags come after the command' : advice
   throw new UsageError(`orlop has no command '${name}'`, hint)
-}
-
-function overview(): string {
-  return [
-    'orlop: builds and runs images of Orlop, a minimal operating system for containers',
-    '',
-    `usage: orlop COMMAND [OPTION]...${call === 'orlop' ? '' : ` (here: ${call} COMMAND …)`}`,
-    '',
-    'commands:',
-    ...COMMANDS.map(command => `  ${command.name.padEnd(11)} ${command.summary}`),
-    '',
-    'orlop COMMAND --help explains a command and shows examples.',
-    'Results go to stdout, progress and errors to stderr. Exit status: 0 done, 1 failed, 2 wrong usage.',
-    '',
-    'environment:',
-    '  ORLOP_CACHE      downloads and intermediate results (default: ~/.cache/orlop)',
-    '  ORLOP_CACHE_MAX  the size to which builds prune the cache, or off (default: 5G)',
-    `  ORLOP_OUT        finished images (default: out/ ${isPackage ? 'in the current folder' : 'in the checkout'})`,
-    '  ORLOP_HOME       virtual machines of this user (default: ~/.local/state/orlop)',
-    '  ORLOP_KEYS       keys that sign releases (default: ~/.config/orlop/keys)',
-    '  ORLOP_ACCEL      kvm or tcg (default: kvm if a test guest runs with it)',
-    '  ORLOP_DEBIAN_MIRROR, ORLOP_DEBIAN_SECURITY_MIRROR',
-    "                   Debian's archives (default: those in apt's sources; without any of Debian, a public mirror)",
-    '  ORLOP_NODE_MIRROR',
-    "                   URL of Node's downloads, for its security fixes, or off",
-    '  ORLOP_DEBIAN_SNAPSHOT',
-    "                   URL of Debian's snapshot service, which has packages that left the mirrors, or off",
-  ].join('\n')
 }
 
 function answer(text: string): number {
