@@ -3,6 +3,7 @@ import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import { checkVersion } from '../../update-engine/release/version.ts'
+import { helpPage } from './help-page.ts'
 
 /** A flag of a command, for parsing and for its help. */
 export interface Flag {
@@ -223,7 +224,8 @@ function readWords(command: Command, flags: Record<string, Flag>, words: string[
     options[name] = short === undefined ? { type } : { type, short }
   const { tokens, positionals } = parseArgs({ args: words, options, strict: false, tokens: true })
   const given = new Map<string, string[]>()
-  const help = `see orlop ${command.name} --help`
+  const page = [command.name, ...positionals.slice(0, 1).filter(word => command.actions?.includes(word))]
+  const help = `see orlop ${page.join(' ')} --help`
   for (const token of tokens) {
     if (token.kind !== 'option') continue
     const { name, rawName, value } = token
@@ -310,20 +312,7 @@ function variableOf(flag: string): string {
   return `npm_config_${flag.replaceAll('-', '_')}`
 }
 
-/** The help of one command. */
-export function commandHelp(command: Command): string {
-  const flags = Object.entries({ ...command.flags, ...COMMON_FLAGS }).map(([name, flag]) => {
-    const head = `${flag.short ? `-${flag.short}, ` : '    '}--${name}${flag.type === 'string' ? ` ${flag.value ?? 'VALUE'}` : ''}`
-    return `  ${head.padEnd(26)} ${flag.help}${flag.default ? ` (default: ${flag.default})` : ''}`
-  })
-  const examples = command.examples.map(([line, meaning]) => `  ${line}\n      ${meaning}`)
-  return [
-    `orlop ${command.name}: ${command.summary}`,
-    '',
-    `usage: orlop ${command.name} ${command.usage}`.trimEnd(),
-    '',
-    'options:',
-    ...flags,
-    ...(examples.length > 0 ? ['', 'examples:', ...examples] : []),
-  ].join('\n')
+/** The help of one command, or of one of its actions. */
+export function commandHelp(command: Command, action?: string): string {
+  return helpPage({ ...command, flags: { ...command.flags, ...COMMON_FLAGS } }, action)
 }

@@ -3,23 +3,28 @@ import { describeFlags } from '#lib/cli/help.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
 import type { Command } from './command.ts'
 import { GLOBAL_FLAGS } from './fleetctl-flags.ts'
-import { tabulate } from './table.ts'
+import { DELETES, GROUPS } from './topics.ts'
 
 /** Help of the program: sections, their bodies indented by a tab. */
 export function programHelp(commands: readonly Command[]): string {
   const listed = commands.filter(({ hidden }) => hidden !== true)
-  const rows = listed.map(({ name, summary }) => [name, summary])
+  const width = Math.max(...listed.map(({ name }) => name.length))
+  const groups = GROUPS.map(({ title, about, names }) => {
+    const members = names.flatMap(name => listed.filter(command => command.name === name))
+    const rows = members.map(({ name, summary }) => `${name.padEnd(width)}  ${summary}`)
+    return [`${title.toUpperCase()} (${about})`, rows] as const
+  })
   return sections([
-    ['NAME', ['fleetctl - run units somewhere in the cluster']],
+    ['NAME', ['fleetctl - run apps and systemd units on the cluster, and look after their data']],
     ['USAGE', ['fleetctl [global options] <command> [command options] [arguments...]']],
     ['VERSION', [FLEET_VERSION]],
-    ['COMMANDS', tabulate(rows).trimEnd().split('\n')],
+    ...groups,
     ['GLOBAL OPTIONS', flagLines(GLOBAL_FLAGS)],
     [
       '',
       [
         'Global options can also be set by the environment: --endpoint by FLEETCTL_ENDPOINT, and so on.',
-        'Run "fleetctl help <command>" for more about a command.',
+        'Run "fleetctl help <command>" for a command\'s options and examples, and for what it deletes.',
       ],
     ],
   ])
@@ -31,6 +36,10 @@ export function commandHelp(command: Command): string {
     ['NAME', [`fleetctl ${command.name} - ${command.summary}`]],
     ['USAGE', [`fleetctl ${command.name} [options] ${command.usage}`.trimEnd()]],
     ['DESCRIPTION', command.description.trim().split('\n')],
+    [
+      'DELETES',
+      (DELETES[command.name] ?? (command.effect === 'reads' ? 'Nothing.' : '')).split('\n').filter(Boolean),
+    ],
     ['OPTIONS', flagLines(command.flags ?? [])],
     ['GLOBAL OPTIONS', flagLines(GLOBAL_FLAGS)],
   ])

@@ -37,7 +37,7 @@ const VERSION_COMMAND: Command = {
   effect: 'reads',
   summary: 'Print the version and exit',
   usage: '',
-  description: 'Prints the version of fleetctl.',
+  description: 'Prints the version of fleetctl.\n\nfleetctl version',
   async run({ io }) {
     io.out(`fleetctl version ${FLEET_VERSION}\n`)
     return 0

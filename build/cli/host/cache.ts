@@ -34,7 +34,7 @@ export const cacheCommand: Command = {
   actions: ['show', 'prune'],
   defaultAction: 'show',
   examples: [
-    ['npm run orlop -- cache', 'shows the sizes by kind, and the size limit'],
+    ['npm run orlop -- cache show', 'shows the sizes by kind, and the size limit'],
     ['npm run orlop -- cache prune', 'removes unused entries that can be rebuilt offline'],
     ['npm run orlop -- cache prune --max 2G', 'removes the least recently used entries, downloads last'],
   ],

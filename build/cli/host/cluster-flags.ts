@@ -73,7 +73,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   erase: {
     type: 'string',
     value: 'ADDRESS',
-    help: 'create, add: erase this server without asking; one for each',
+    help: 'create, add: erase this server without asking, which --yes does not do; one for each',
     multiple: true,
     actions: GROWING,
   },
@@ -101,7 +101,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   yes: {
     type: 'boolean',
     short: 'y',
-    help: `${CHANGING.join(', ')}: do not ask; erasing a server takes --erase`,
+    help: `${CHANGING.join(', ')}: do not ask`,
     actions: CHANGING,
   },
   'lose-data': {
@@ -129,7 +129,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   builder: {
     type: 'string',
     value: 'PLACE',
-    help: 'create: who makes releases: a machine every night (default), or the computer that runs update',
+    help: 'create, update: who makes releases: a machine every night (cluster, the default), or the computer that runs update (here)',
     choices: ['cluster', 'here'],
     actions: ['create', 'update'],
   },
@@ -153,8 +153,13 @@ export const CLUSTER_EXAMPLES: Command['examples'] = [
     'npm run orlop -- cluster create root@203.0.113.5 root@203.0.113.9 admin@203.0.113.7 --deploy compose.yaml --route shop.example.com=web',
     'shows a plan, ERASES the servers, and serves the app by HTTPS; type it again after any interruption',
   ],
+  [
+    'npm run orlop -- cluster create root@203.0.113.5 --dry-run',
+    'looks at the server and shows the plan, and changes nothing',
+  ],
   ['npm run orlop -- cluster add root@203.0.113.20', 'takes one more server over'],
   ['npm run orlop -- cluster remove core-02', 'drains a machine and takes it out, or shuts a dead one out'],
+  ['npm run orlop -- cluster remove core-02 --dry-run', 'says what would be deleted, and changes nothing'],
   ['npm run orlop -- cluster apply', 'applies your changes of the folder, such as a line in authorized_keys'],
   [
     'npm run orlop -- cluster rekey',
@@ -165,8 +170,9 @@ export const CLUSTER_EXAMPLES: Command['examples'] = [
     'npm run orlop -- cluster update',
     "rolls out this computer's Orlop and the newest fixes, one machine at a time",
   ],
+  ['npm run orlop -- cluster update --back', 'rolls all machines back to the release before'],
   ['npm run orlop -- cluster ssh core-01 uptime', 'logs in; all words after the name are for ssh'],
-  ['npm run orlop -- cluster fleetctl apps', 'runs fleetctl through the first machine that answers'],
+  ['npm run orlop -- cluster fleetctl list-units', 'runs fleetctl through the first machine that answers'],
   ['npm run orlop -- cluster ssh-config', 'prints the machines for ~/.ssh/config'],
   [
     'npm run orlop -- cluster iso --ssh-key ~/.ssh/id_ed25519.pub',

@@ -1,5 +1,7 @@
 import { isPackage } from '../../place.ts'
-import { type Command, commandHelp, UsageError } from '../command.ts'
+import { type Command, commandHelp, suggest, UsageError } from '../command.ts'
+import { actionIn } from '../help-page.ts'
+import { ACTION_PAGES, GROUPS } from '../help-texts.ts'
 import { COMMANDS } from './commands.ts'
 
 /**
@@ -11,26 +13,38 @@ export function help(words: string[], findCommand: (name: string) => Command, ca
   const [topic, ...more] = words.filter(word => word !== 'help' && word !== '--help' && word !== '-h')
   if (topic === undefined) return overview(call)
   const command = findCommand(topic)
-  // `help keys init` is a fair question, and the command's help answers it.
-  if (more.every(word => command.actions?.includes(word))) return commandHelp(command)
-  throw new UsageError('help: name one command', 'usage: orlop help [COMMAND]')
+  const [action] = more
+  if (action !== undefined && command.actions?.includes(action) === false)
+    throw new UsageError(`help: ${topic} has no action '${action}'`, suggest(action, command.actions))
+  if (more.every(word => command.actions?.includes(word))) return commandHelp(command, action)
+  throw new UsageError('help: name one command', 'usage: orlop help [COMMAND [ACTION]]')
 }
 
 /** The answer to `orlop COMMAND WORDS`, where the words ask for help. */
-export function pageOf(command: Command, _words: string[]): string {
-  return commandHelp(command)
+export function pageOf(command: Command, words: string[]): string {
+  return commandHelp(command, actionIn(command, words))
+}
+
+/** The actions of `cluster` are the commands for servers, so the overview lists each. */
+function rowsOf(name: string): string[] {
+  if (name !== 'cluster') return [row(name, COMMANDS.find(command => command.name === name)!.summary)]
+  return Object.entries(ACTION_PAGES.cluster!).map(([action, { summary }]) =>
+    row(`cluster ${action}`, summary),
+  )
+}
+
+function row(words: string, summary: string): string {
+  return `  ${words.padEnd(18)}  ${summary}`
 }
 
 function overview(call: string): string {
   return [
-    'orlop: builds and runs images of Orlop, a minimal operating system for containers',
+    'orlop: runs apps on a cluster of Orlop, a minimal operating system for containers, and builds that system',
     '',
     `usage: orlop COMMAND [OPTION]...${call === 'orlop' ? '' : ` (here: ${call} COMMAND …)`}`,
+    ...GROUPS.flatMap(({ title, about, names }) => ['', `${title} (${about}):`, ...names.flatMap(rowsOf)]),
     '',
-    'commands:',
-    ...COMMANDS.map(command => `  ${command.name.padEnd(11)} ${command.summary}`),
-    '',
-    'orlop COMMAND --help explains a command and shows examples.',
+    '`orlop help COMMAND [ACTION]` shows its options and examples, and says what it deletes.',
     'Results go to stdout, progress and errors to stderr. Exit status: 0 done, 1 failed, 2 wrong usage.',
     '',
     'environment:',

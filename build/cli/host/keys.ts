@@ -67,6 +67,10 @@ export const keysCommand: Command = {
       'npm run orlop -- keys rotate release-1',
       'replaces a stolen key; machines switch to the new one automatically',
     ],
+    [
+      'npm run orlop -- keys revoke channel-2',
+      'withdraws a key that is no longer needed, and makes no new one',
+    ],
     ['npm run orlop -- keys add channel', 'adds a channel key, for example for another host'],
     ['npm run orlop -- keys sign --with /media/usb', 'adds a second root signature to a pending change'],
     [

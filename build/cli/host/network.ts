@@ -48,6 +48,7 @@ export const networkCommand: Command = {
       'npm run orlop -- network slow core-01 core-02 --delay 200 --drop 0.1',
       'adds 200 ms and 10 % loss in that direction',
     ],
+    ['npm run orlop -- network status', 'lists the machines at the switch, and the faults'],
     ['npm run orlop -- network heal', 'removes all faults'],
   ],
   async plan(parsed, context) {

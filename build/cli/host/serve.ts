@@ -21,6 +21,10 @@ export const serveCommand: Command = {
       'npm run orlop -- serve export updates.json --data updates',
       'exports groups and machines, also while the server runs',
     ],
+    [
+      'npm run orlop -- serve import updates.json --data new',
+      'sets up a new server, with its roll-outs paused',
+    ],
   ],
   async run(parsed, context) {
     const log = (line: string): void => void process.stderr.write(`${line}\n`)

@@ -12,6 +12,7 @@ export function alsoForApps(command: Command): Command {
     name === 'stop' ? 'dependents first' : name === 'start' ? 'dependencies first' : 'one instance at a time'
   return {
     ...command,
+    summary: `${name[0]!.toUpperCase()}${name.slice(1)} an app, some of its services, or units`,
     usage: `${command.usage} | APP [SERVICE...]`,
     description: `${description}\n\nfleetctl ${name} shop        all services of an app, ${order}\nfleetctl ${name} shop web    one of them`,
     async run(context) {
