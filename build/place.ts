@@ -11,6 +11,7 @@ export const PROGRAMS = {
   discovery: 'daemons/discovery/main.ts',
   etcd: 'daemons/etcd/main.ts',
   fleetctl: 'daemons/fleetctl/main.ts',
+  laptop: 'build/cli/host/laptop.ts',
   nightly: 'build/cluster/nightly/main.ts',
   packer: 'build/bundle/host/packer.ts',
   registry: 'build/vm/registry/main.ts',

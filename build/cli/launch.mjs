@@ -22,6 +22,12 @@ export const root = resolve(dirname(fileURLToPath(import.meta.url)), '../..')
 const PREPARE = 'build/bundle/host/package.ts'
 /** The major version that our programs are written for. `engines` of package.json has that of this launcher. */
 const OWN_NODE_MIN = 24
+const PINNED = `node-linux-${process.arch}`
+const NO_PINNED_NODE = {
+  reason: `the optional npm package ${PINNED} is missing`,
+  refusal: `the npm package ${PINNED} is missing; install Orlop again, with --include=optional`,
+  allowsOwnNode: true,
+}
 
 /**
  * Runs a program of ours in place of this process as far as Node can: same stdio, signals and exit status.
@@ -59,6 +65,7 @@ function prepareHost(program, options) {
   if (problem) refuse(problem)
   if (own) return own
   const node = pinnedNode()
+  if (!node) return ownNode(NO_PINNED_NODE, options)
   const lacking = libraryObstacle(refuseLibraries(node))
   return lacking ? ownNode(lacking, options) : { node }
 }
@@ -75,12 +82,11 @@ function ownNode({ reason, refusal, allowsOwnNode }, { portable, env = {} }) {
 
 /** npm passes over an optional package in silence, also when its download fails. */
 function pinnedNode() {
-  const name = `node-linux-${process.arch}`
   try {
-    return createRequire(import.meta.url).resolve(`${name}/bin/node`)
+    return createRequire(import.meta.url).resolve(`${PINNED}/bin/node`)
   } catch (error) {
     if (error.code !== 'MODULE_NOT_FOUND') throw error
-    return refuse(`the npm package ${name} is missing; install Orlop again, with --include=optional`)
+    return undefined
   }
 }
 

@@ -4,20 +4,24 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { launch, root } from './launch.mjs'
 
-/** The commands that need only Node and ssh, with their other spellings. */
-const PORTABLE = ['cluster', 'validate', 'keys', 'completion', 'version', '--version', '-v', 'help']
+/** The commands that build or boot, or use Debian's programs. All others need only Node and ssh. */
+const BUILDING =
+  `build up ssh ssh-config fleetctl console status halt reload suspend resume destroy network release push
+  extension channel serve pxe inspect verify diff lock cache doctor`.split(/\s+/)
 const HELP = ['--help', '-h']
 
 const source = 'build/cli/main.ts'
 const isCheckout = existsSync(join(root, source))
 const isLocal = /\/node_modules\/\.bin\/[^/]+$/.test(process.argv[1])
+// npm finds its scripts only in the checkout. Elsewhere the user has an alias or a link.
+const isInCheckout = isCheckout && `${process.cwd()}/`.startsWith(`${root}/`)
 // How this command was called. Messages must suggest commands that work for this user.
-const ORLOP_COMMAND = isCheckout ? 'npm run orlop --' : isLocal ? 'npx orlop' : 'orlop'
+const ORLOP_COMMAND = isInCheckout ? 'npm run orlop --' : isLocal ? 'npx orlop' : 'orlop'
 
 const words = process.argv.slice(2)
 // pnpm passes on the `--` that npm removes. A later --help may be meant for another program, as in `orlop ssh`.
 const [name = 'help', next] = words[0] === '--' ? words.slice(1) : words
-const portable = PORTABLE.includes(name) || HELP.includes(name) || HELP.includes(next)
+const portable = !BUILDING.includes(name) || HELP.includes(next)
 
 launch(isCheckout ? source : 'dist/orlop.js', words, { tests: false, portable, env: { ORLOP_COMMAND } })
 

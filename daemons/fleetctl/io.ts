@@ -1,6 +1,7 @@
+import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import type { EtcdApi } from '#lib/etcd/api.ts'
 import type { KeyStore } from '#lib/fleet/registry/store.ts'
-import type { Context } from './command.ts'
+import type { Command, Context } from './command.ts'
 
 /** `Failure` ends the command with a message on stderr and an exit status. */
 export class Failure extends Error {
@@ -64,6 +65,26 @@ export interface SshOptions {
   /** Bastion `host[:port]`; `''` for none. */
   tunnel: string
   forwardAgent: boolean
+  /** It takes the place of the other options, which are for a cluster that the user names by an address. */
+  access?: Access | undefined
+}
+
+/** `Access` leads to the machines of a cluster whose addresses and host keys are known, as from the cluster's folder. */
+export interface Access {
+  /** Returns a local socket for each target, which is a socket's path or `host:port` on a machine that answers. */
+  forward(targets: readonly string[]): Promise<string[]>
+  /** Returns the command line that logs in to the machine with this address. The remote command may follow it. */
+  login(address: string, options: readonly string[]): Promise<string[]>
+}
+
+/** `Clusters` lets fleetctl find its cluster by itself. Only the npm package has it, and a machine has no use for it. */
+export interface Clusters {
+  /** The global flags that choose a cluster. */
+  flags: readonly FlagSpec[]
+  /** Chooses the cluster, before the command does anything. Returns undefined if the user's settings name it. */
+  choose(command: Command, flags: Flags): Promise<{ name: string; access: Access } | undefined>
+  /** Rewrites the commands in a message of ours to those that reach this cluster. */
+  advise(text: string): string
 }
 
 /** `Io` provides all of the program's access to the outside. */
@@ -95,6 +116,7 @@ export interface Io {
   runApps?(command: string, context: Context): Promise<number>
   /** Serves the page of the cluster, and loads its code for that. */
   runDashboard?(context: Context): Promise<number>
+  clusters?: Clusters
   isTerminal: boolean
   /** Returns the line that the user types. It is absent if nobody is at a terminal. */
   ask?: ((question: string) => Promise<string>) | undefined

@@ -1,4 +1,4 @@
-import { FlagError, type FlagSpec, flagsFirst, parseFlags } from '#lib/cli/flags.ts'
+import { FlagError, type FlagSpec, type Flags, flagsFirst, parseFlags } from '#lib/cli/flags.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { Keys } from '#lib/fleet/registry/keys.ts'
 import { FLEET_VERSION } from '#lib/fleet/version.ts'
@@ -92,18 +92,18 @@ export async function runProgram(words: readonly string[], io: Io): Promise<numb
 async function runWords(words: readonly string[], io: Io): Promise<number> {
   const [first] = words
   if (first === '--version' || first === '-v') return await VERSION_COMMAND.run({ io } as never)
-  const { name, before, after } = splitCommand(words)
+  const { name, before, after } = splitCommand(words, io)
   const wantsHelp = before.some(isHelp)
   if (name === undefined || name === 'help' || wantsHelp) {
-    if (name === undefined && !wantsHelp) checkGlobals(before)
+    if (name === undefined && !wantsHelp) checkGlobals(before, io)
     return help(name === 'help' ? after[0] : name, io)
   }
   const command = findCommand(name)
   if (after.some((word, at) => isHelp(word) && !isPassedOn(command, after, at)))
     return show(commandHelp(command), io)
-  const { flags, rest } = parse(command, [...before, ...after])
+  const { flags, rest } = parse(command, [...before, ...after], io)
   for (const line of flags.overridden()) io.err(`WARNING: ${line}\n`)
-  const settings = await readSettings(flags, io)
+  const settings = await settingsFor(command, flags, io)
   let client: Client | undefined
   const connect = async (): Promise<Client> => {
     client ??= await open(settings, io)
@@ -120,6 +120,19 @@ async function runWords(words: readonly string[], io: Io): Promise<number> {
   } finally {
     client?.close()
   }
+}
+
+async function settingsFor(command: Command, flags: Flags, io: Io): Promise<Settings> {
+  const chosen = await io.clusters?.choose(command, flags)
+  if (chosen === undefined) return await readSettings(flags, io)
+  // The user's variables are for another cluster.
+  const settings = await readSettings(flags, { ...io, env: {} })
+  const ssh = { ...settings.ssh, tunnel: chosen.name, access: chosen.access }
+  return { ...settings, ssh, connect: { ...settings.connect, tunnel: chosen.name, ssh } }
+}
+
+function globalFlags(io: Io): FlagSpec[] {
+  return [...(io.clusters?.flags ?? []), ...GLOBAL_FLAGS]
 }
 
 /** The cluster, through an API or by its registry. */
@@ -142,9 +155,9 @@ async function open(settings: Settings, io: Io): Promise<Client> {
 }
 
 /** `checkGlobals` rejects bad flags on a command line without a command, which otherwise shows the help. */
-function checkGlobals(words: readonly string[]): void {
+function checkGlobals(words: readonly string[], io: Io): void {
   try {
-    parseFlags(GLOBAL_FLAGS, words)
+    parseFlags(globalFlags(io), words)
   } catch (error) {
     if (!(error instanceof FlagError)) throw error
     throw new Failure(`${unknownFlag(error)}; run "fleetctl help" for a list of options`, USAGE_STATUS)
@@ -157,7 +170,10 @@ function unknownFlag({ message }: FlagError): string {
 }
 
 /** The first word that is neither a flag nor the value of one is the command. */
-function splitCommand(words: readonly string[]): {
+function splitCommand(
+  words: readonly string[],
+  io: Io,
+): {
   name: string | undefined
   before: string[]
   after: string[]
@@ -166,7 +182,7 @@ function splitCommand(words: readonly string[]): {
     const word = words[at]!
     if (!word.startsWith('-') || word.length < 2)
       return { name: word, before: words.slice(0, at), after: words.slice(at + 1) }
-    const spec = GLOBAL_FLAGS.find(({ names }) => names.includes(/^--?([^=]+)/.exec(word)?.[1] ?? ''))
+    const spec = globalFlags(io).find(({ names }) => names.includes(/^--?([^=]+)/.exec(word)?.[1] ?? ''))
     if (spec !== undefined && spec.type !== 'bool' && !word.includes('=')) at++
   }
   return { name: undefined, before: [...words], after: [] }
@@ -192,8 +208,8 @@ function rankOf({ name }: Command): number {
   return rank === -1 ? GENERATIONS.length : rank
 }
 
-function parse(command: Command, words: readonly string[]): ReturnType<typeof parseFlags> {
-  const specs = [...(command.flags ?? []), ...GLOBAL_FLAGS, HELP_FLAG]
+function parse(command: Command, words: readonly string[], io: Io): ReturnType<typeof parseFlags> {
+  const specs = [...(command.flags ?? []), ...globalFlags(io), HELP_FLAG]
   try {
     // Flags within a remote command belong to that command.
     if (command.passesOn === true) return parseFlags(specs, words)

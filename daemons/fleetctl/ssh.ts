@@ -1,5 +1,18 @@
 import type { SshOptions } from './io.ts'
 
+/** `sshLine` returns the program and the arguments that run a command on a machine. An empty command opens a shell. */
+export async function sshLine(
+  options: SshOptions,
+  host: string,
+  command: readonly string[],
+  isInteractive: boolean,
+): Promise<[program: string, args: string[]]> {
+  if (options.access === undefined) return ['ssh', sshArguments(options, host, command, isInteractive)]
+  const own = [...(options.forwardAgent ? ['-A'] : []), ...(isInteractive ? ['-t'] : [])]
+  const [program, ...args] = await options.access.login(host, own)
+  return [program!, command.length === 0 ? args : [...args, command.join(' ')]]
+}
+
 /** Arguments of the OpenSSH client for a command on a machine; an empty command opens a shell. */
 export function sshArguments(
   options: SshOptions,

@@ -11,7 +11,7 @@ const ARROWS: Record<string, string[]> = {
     'daemons/lib',
     'daemons/cloudinit',
     'daemons/mesh/core',
-    'daemons/fleetctl/dashboard',
+    'daemons/fleetctl',
   ],
   'update-engine': ['daemons/lib'],
   'daemons/lib': [],

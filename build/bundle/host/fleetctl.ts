@@ -1,10 +1,11 @@
 import { build } from 'esbuild'
-import { PROGRAMS, root } from '../../place.ts'
+import { DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { pageInside } from './page.ts'
 
 /**
  * `PRELUDE` runs before the bundle. On an older Node it hands over to the one that npm has installed beside the
- * package, and without that it says what is needed.
+ * package, and without that it says what is needed. Inside the package it hands over to the program that finds the
+ * cluster by itself; in a checkout to its source, which is never stale.
  */
 const PRELUDE = `#!/usr/bin/env node
 'use strict'
@@ -21,6 +22,15 @@ if (parseInt(process.versions.node, 10) < 24) {
   child.on('error', refuse)
   child.on('exit', (code, signal) => process.exit(signal ? 128 + require('os').constants.signals[signal] : code))
   return
+}
+{
+  const { existsSync } = require('fs')
+  const [source, bundle] = ['../${PROGRAMS.laptop}', 'laptop.js'].map(name => require('path').join(__dirname, name))
+  const own = existsSync(require('path').join(__dirname, '${DAEMONS}')) && [source, bundle].find(existsSync)
+  if (own) {
+    process.removeAllListeners('warning')
+    return import(require('url').pathToFileURL(own))
+  }
 }`
 
 /**

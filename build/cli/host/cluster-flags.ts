@@ -10,8 +10,7 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
   cluster: {
     type: 'string',
     value: 'DIR',
-    help: "the cluster's folder, which belongs in git",
-    default: 'cluster',
+    help: "the cluster's folder, which belongs in git (default: ORLOP_CLUSTER, else cluster/ here or above)",
     isCautious: true,
   },
   deploy: {

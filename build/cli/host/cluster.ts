@@ -1,4 +1,5 @@
 import { hostname } from 'node:os'
+import { resolve } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { openingText, parseOpening } from '#lib/firewall/policy.ts'
 import { printable } from '#lib/printable.ts'
@@ -39,7 +40,9 @@ import {
   UsageError,
 } from '../command.ts'
 import { archOption } from './arch.ts'
+import { chooseCluster, standWhereTyped } from './choice.ts'
 import { CLUSTER_EXAMPLES, CLUSTER_FLAGS } from './cluster-flags.ts'
+import { nameOf } from './entries.ts'
 import { findPassphrases } from './operator.ts'
 import { terminalAsker } from './plan.ts'
 
@@ -151,9 +154,8 @@ export async function runCluster(
       `cluster ${name}: wrong number of operands`,
       `usage: orlop cluster ${name} ${action.operands}`.trimEnd(),
     )
-  // npm runs scripts in the checkout, and says where the user stood.
-  if (process.env.npm_lifecycle_event === 'orlop' && process.env.INIT_CWD) process.chdir(process.env.INIT_CWD)
-  const folder = await Folder.read(parsed.text('cluster')!)
+  standWhereTyped()
+  const folder = await Folder.read(await clusterFolder(parsed))
   if (folder.isNew && name !== 'create' && name !== 'iso')
     throw new UserError(
       `${folder.shown(SETTINGS_FILE)} is missing`,
@@ -165,6 +167,8 @@ export async function runCluster(
       'change it there, and run `orlop cluster apply`',
     )
   const { root, progress, signal, print } = context
+  if (action.effect === 'plans' && installed(folder.settings).length > 0)
+    progress.note(`cluster: ${nameOf(folder)}`)
   await using reach = await Ssh.open(folder.knownHosts, signal)
   const releases = new Releases(folder, await findPassphrases(parsed), progress)
   const asker = context.interactive ? terminalAsker(signal) : undefined
@@ -182,6 +186,14 @@ export async function runCluster(
     pauseMs: PAUSE_MS,
   }
   return (await action.run(adapt(session), parsed, operands, context)) ?? 0
+}
+
+/** `clusterFolder` returns the folder that a command line means. A new cluster's is made here, whatever is above. */
+export async function clusterFolder(parsed: Arguments): Promise<string> {
+  const cluster = parsed.text('cluster')
+  const isNamed = (cluster ?? process.env.ORLOP_CLUSTER) !== undefined
+  const choice = parsed.operands[0] === 'create' && !isNamed ? undefined : await chooseCluster({ cluster })
+  return choice?.kind === 'folder' ? choice.path : resolve('cluster')
 }
 
 function askingOf(parsed: Arguments): { isDryRun: boolean; isSure: boolean } {

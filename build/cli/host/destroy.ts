@@ -4,6 +4,7 @@ import { UserError } from '#lib/errors.ts'
 import { forgetSecrets } from '../../vm/cluster/host/secrets.ts'
 import { Emulator } from '../../vm/machine/host/emulator.ts'
 import type { Arguments, CliContext, Command } from '../command.ts'
+import { folderHint } from './choice.ts'
 import { clusterNames, homeFolder, lookUp, machineNames, type NamedMachine, stopShared } from './machines.ts'
 import { existingMachines, NAMES_MAX } from './power.ts'
 
@@ -45,8 +46,12 @@ export const destroyCommand: Command = {
 }
 
 async function doomedMachines(parsed: Arguments): Promise<NamedMachine[]> {
-  if (parsed.operands.length === 0 && (await machineNames()).length === 0)
-    throw new UserError('there are no machines to destroy')
+  const names = await machineNames()
+  if (parsed.operands.length === 0 && names.length === 0)
+    throw new UserError('there are no machines to destroy', await folderHint('cluster remove NAME'))
+  const absent = parsed.operands.find(name => !names.includes(name))
+  const servers = absent && (await folderHint(`cluster remove ${absent}`))
+  if (servers) throw new UserError(`there is no virtual machine ${absent}`, servers)
   return await existingMachines(parsed)
 }
 

@@ -13,6 +13,7 @@ import { Machine, type MachineHost, readRecord } from '../../vm/machine/host/mac
 import { choosePrograms } from '../../vm/machine/host/programs.ts'
 import { checkMachineName, type MachineRecord, NAME_PATTERN } from '../../vm/machine/record.ts'
 import type { Arguments, CliContext } from '../command.ts'
+import { folderHint } from './choice.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 
@@ -155,6 +156,14 @@ export async function openMachine({ name, folder }: NamedMachine, context: CliCo
 export async function needRunning(name: string): Promise<void> {
   const found = await lookUp(machineCalled(name).folder)
   if (!found?.running) throw notRunning(name, found !== undefined)
+}
+
+/** `noSuchMachine` also names the command for a server, since a folder's machines have the same names. */
+export async function noSuchMachine(name: string, forServers: string): Promise<UserError> {
+  const servers = await folderHint(forServers)
+  return servers === undefined
+    ? notRunning(name, false)
+    : new UserError(`there is no virtual machine ${name}`, servers)
 }
 
 /** The error for commands that need a running machine. */

@@ -6,7 +6,7 @@ import type { ProgramCommand } from '../../vm/machine/host/programs.ts'
 import { Ssh } from '../../vm/machine/host/ssh.ts'
 import { splitSshWords } from '../../vm/machine/ssh-arguments.ts'
 import type { Command } from '../command.ts'
-import { lookUp, namedMachine, notRunning, openTools } from './machines.ts'
+import { lookUp, namedMachine, noSuchMachine, notRunning, openTools } from './machines.ts'
 
 export const sshCommand: Command = {
   name: 'ssh',
@@ -38,7 +38,8 @@ export const sshCommand: Command = {
     const { name, folder } = await namedMachine(parsed, context)
     const found = await lookUp(folder)
     const port = found?.running ? found.record.sshPort : undefined
-    if (port === undefined) throw notRunning(name, found !== undefined)
+    if (found === undefined) throw await noSuchMachine(name, `cluster ssh ${name}`)
+    if (port === undefined) throw notRunning(name, true)
     const { host } = await openTools(context)
     const { options, letters, command: words } = splitSshWords(parsed.rest ?? [])
     const forwardAgent = parsed.set('forward-agent') || letters.includes('A')

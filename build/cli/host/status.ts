@@ -5,7 +5,8 @@ import { Console } from '../../vm/machine/host/console.ts'
 import type { Boot } from '../../vm/machine/transcript.ts'
 import { QmpClient } from '../../vm/qmp/host/client.ts'
 import type { Command } from '../command.ts'
-import { lookUp, machineCalled, machineNames, type NamedMachine, notRunning } from './machines.ts'
+import { folderHint } from './choice.ts'
+import { lookUp, machineCalled, machineNames, type NamedMachine, noSuchMachine } from './machines.ts'
 import { NAMES_MAX } from './power.ts'
 
 export interface MachineStatus {
@@ -42,12 +43,18 @@ export const statusCommand: Command = {
     const found = await Promise.all(machines.map(machineStatus))
     const all = found.filter(status => status !== undefined)
     const missing = found.indexOf(undefined)
-    if (parsed.operands.length > 0 && missing >= 0) throw notRunning(machines[missing]!.name, false)
+    if (parsed.operands.length > 0 && missing >= 0)
+      throw await noSuchMachine(machines[missing]!.name, 'cluster status')
     if (parsed.set('json')) context.print(JSON.stringify(all))
-    else if (all.length === 0) context.print('No machines. `npm start` makes one.')
+    else if (all.length === 0) context.print(await noMachines())
     else for (const line of table(all)) context.print(line)
     return 0
   },
+}
+
+async function noMachines(): Promise<string> {
+  const servers = await folderHint('cluster status')
+  return servers === undefined ? 'No machines. `npm start` makes one.' : `No virtual machines; ${servers}`
 }
 
 /** The status of a machine; undefined when there is none of that name. */

@@ -3,9 +3,7 @@
 import { spawn } from 'node:child_process'
 import { resolve4 } from 'node:dns/promises'
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { constants, tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { constants } from 'node:os'
 import type { Phase } from '#lib/apps/head.ts'
 import { isExampleHost, isPrivateHost } from '#lib/apps/ingress/hosts.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'
@@ -20,7 +18,6 @@ import { type Safeguards, unsetLines } from '../safeguards.ts'
 import { jsonOf, script, sh } from '../script.ts'
 import { APPS, SAFEGUARDS } from '../scripts/members.ts'
 import { installed, type Machine, publicAddress, SETTINGS_FILE } from '../settings.ts'
-import { sshStandIn } from '../ssh-arguments.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
 import { type Look, type Session, shown, until } from './session.ts'
 
@@ -59,33 +56,17 @@ export async function ssh(
 }
 
 /** `fleetctl` runs fleetctl through the first machine that answers, and returns its status. */
-export async function fleetctl(session: Session, words: readonly string[]): Promise<number> {
-  const { folder, reach, signal } = session
-  const machines = installed(folder.settings)
-  const isLocal =
-    words.length === 0 ||
-    [words[0], words[1]].some(word => ['help', '--help', '-h', 'version'].includes(word ?? ''))
-  const first =
-    isLocal || (words[0] === 'deploy' && words.includes('--print'))
-      ? undefined
-      : await firstToAnswer(session, machines)
-  const bin = await mkdtemp(join(tmpdir(), 'orlop-ssh-'))
-  try {
-    const routes = await Promise.all(
-      machines.map(async machine => [machine.address, await reach.route(machine)] as const),
-    )
-    await writeFile(join(bin, 'ssh'), sshStandIn(new Map(routes)), { mode: 0o700 })
-    const env = {
-      // The user's settings for another cluster must not apply here.
-      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FLEETCTL_'))),
-      PATH: `${bin}:${process.env.PATH}`,
-      FLEETCTL_TUNNEL: first?.address ?? '',
-      FLEETCTL_KNOWN_HOSTS_FILE: join(bin, 'unused'),
-    }
-    return await handOver(process.execPath, [...FLEETCTL, ...words], signal, env)
-  } finally {
-    await rm(bin, { recursive: true, force: true })
-  }
+export async function fleetctl({ folder, signal }: Session, words: readonly string[]): Promise<number> {
+  return await relayFleetctl([`--cluster=${folder.path}`, ...words], signal)
+}
+
+/** `relayFleetctl` runs fleetctl in a process of its own. The first word chooses its cluster. */
+export async function relayFleetctl(words: readonly string[], signal: AbortSignal): Promise<number> {
+  const program = ['--disable-warning=ExperimentalWarning', programFile('laptop')]
+  return await handOver(process.execPath, [...program, ...words], signal, {
+    ...process.env,
+    ORLOP_RELAYS: 'fleetctl',
+  })
 }
 
 async function firstToAnswer({ reach }: Session, machines: readonly Machine[]): Promise<Machine> {

@@ -44,19 +44,44 @@ const USER_LENGTH_MAX = 64
 /** The path of a socket has about 100 bytes, and macOS's own temporary folder takes half of them. */
 const TEMPORARY_LENGTH_MAX = 40
 
+/** `Routes` finds the way to Orlop on each machine, by the user's ssh_config. It opens no connection. */
+export class Routes {
+  readonly #knownHosts: string
+  readonly #resolve: (destination: string) => Promise<Resolved>
+  readonly #routes = new Map<string, Promise<Route>>()
+
+  constructor(
+    knownHosts: string,
+    resolve = (name: string) => configurationOf(userRoute(parseDestination(name))),
+  ) {
+    this.#knownHosts = knownHosts
+    const known = new Map<string, Promise<Resolved>>()
+    this.#resolve = name => known.get(name) ?? known.set(name, resolve(name)).get(name)!
+  }
+
+  async route(machine: Machine): Promise<Route> {
+    const old = await this.#resolve(machine.ssh)
+    const options = optionsOf(machineSettings(machine, old, this.#knownHosts))
+    const { host } = parseDestination(machine.ssh)
+    const key = JSON.stringify([machine.ssh, options])
+    const withKeys = (orlop: Resolved) => ({ options: [...options, ...missingKeys(old, orlop)], host })
+    if (!this.#routes.has(key)) this.#routes.set(key, configurationOf({ options, host }).then(withKeys))
+    return await this.#routes.get(key)!
+  }
+}
+
 /** `Ssh` is the user's own ssh. */
 export class Ssh implements Reach {
   readonly #place: { folder: string; signal: AbortSignal }
-  readonly #knownHosts: string
   readonly #resolved = new Map<string, ReturnType<Reach['resolve']>>()
-  readonly #routes = new Map<string, Promise<Route>>()
+  readonly #routes: Routes
   readonly #shared = new Map<string, Shell>()
   readonly #shells: Shell[] = []
   #password = process.env.ORLOP_SUDO_PASSWORD
 
   private constructor(folder: string, knownHosts: string, signal: AbortSignal) {
     this.#place = { folder, signal }
-    this.#knownHosts = knownHosts
+    this.#routes = new Routes(knownHosts, destination => this.resolve(destination))
   }
 
   static async open(knownHosts: string, signal: AbortSignal): Promise<Ssh> {
@@ -126,13 +151,7 @@ export class Ssh implements Reach {
   }
 
   async route(machine: Machine): Promise<Route> {
-    const old = await this.resolve(machine.ssh)
-    const options = optionsOf(machineSettings(machine, old, this.#knownHosts))
-    const { host } = parseDestination(machine.ssh)
-    const key = JSON.stringify([machine.ssh, options])
-    const withKeys = (orlop: Resolved) => ({ options: [...options, ...missingKeys(old, orlop)], host })
-    if (!this.#routes.has(key)) this.#routes.set(key, configurationOf({ options, host }).then(withKeys))
-    return await this.#routes.get(key)!
+    return await this.#routes.route(machine)
   }
 
   #open(name: string, route: Route, kind: 'none' | 'free', destination?: Destination): SshShell {

@@ -2,7 +2,7 @@ import type { FlagSpec } from '#lib/cli/flags.ts'
 import type { Client } from '../client.ts'
 import type { Context } from '../command.ts'
 import { Failure } from '../io.ts'
-import { remoteWords, sshArguments } from '../ssh.ts'
+import { remoteWords, sshLine } from '../ssh.ts'
 
 export const SSH_PORT: FlagSpec = {
   names: ['ssh-port'],
@@ -33,9 +33,9 @@ export async function runThere(
     forwardAgent: flags.find('forward-agent') !== undefined && flags.on('forward-agent'),
   }
   const words = isAsTyped ? command : remoteWords(command)
-  if (options.strictHostKeyChecking) await io.makeFolderOf(options.knownHostsFile)
+  if (options.strictHostKeyChecking && options.access === undefined)
+    await io.makeFolderOf(options.knownHostsFile)
   return await io.run(
-    'ssh',
-    sshArguments(options, machine.primaryIP, words, io.isTerminal && command.length === 0),
+    ...(await sshLine(options, machine.primaryIP, words, io.isTerminal && command.length === 0)),
   )
 }

@@ -25,6 +25,7 @@ export interface Tunnel {
  * @throws Failure when the client ends before they are open
  */
 export async function openTunnel(options: SshOptions, targets: readonly string[]): Promise<Tunnel> {
+  if (options.access !== undefined) return { sockets: await options.access.forward(targets), close() {} }
   if (options.strictHostKeyChecking) await makeFolderOf(options.knownHostsFile)
   const folder = await mkdtemp(join(tmpdir(), 'fleetctl-'))
   const sockets = targets.map((_, index) => join(folder, `${index}.sock`))

@@ -137,7 +137,7 @@ export class Appd {
     const hint =
       errorCode(error) === 'EACCES'
         ? 'use sudo, or join the group fleet'
-        : `${isLocal ? "on your own computer set FLEETCTL_TUNNEL to a machine's address; " : ''}${NEEDS}`
+        : `${isLocal ? "on your own computer run it beside cluster/, or set FLEETCTL_TUNNEL to a machine's address; " : ''}${NEEDS}`
     return new AppdError(
       `appd does not answer (${(error as Error).message})${this.#hasAnswered ? '' : `; ${hint}`}`,
       0,

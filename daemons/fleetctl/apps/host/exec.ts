@@ -4,7 +4,7 @@ import { containerName } from '#lib/apps/names.ts'
 import type { OneOffBody, RunBody } from '#lib/apps/shapes.ts'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
-import { remoteWords, sshArguments } from '../../ssh.ts'
+import { remoteWords, sshLine } from '../../ssh.ts'
 import { type Appd, appPath } from './appd.ts'
 import { existing, operands, serviceOf } from './named.ts'
 
@@ -71,9 +71,9 @@ async function dockerOn(machine: OneOffBody['machine'], words: string[], context
   // A machine has no key by which it could log in to itself.
   if (machine.id === (await io.machineId())) return await io.run('docker', words)
   const options = { ...settings.ssh, port: flags.number('ssh-port') }
-  if (options.strictHostKeyChecking) await io.makeFolderOf(options.knownHostsFile)
+  if (options.strictHostKeyChecking && options.access === undefined)
+    await io.makeFolderOf(options.knownHostsFile)
   return await io.run(
-    'ssh',
-    sshArguments(options, machine.ip, remoteWords(['docker', ...words]), hasTerminal(context)),
+    ...(await sshLine(options, machine.ip, remoteWords(['docker', ...words]), hasTerminal(context))),
   )
 }
