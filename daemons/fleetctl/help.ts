@@ -6,7 +6,7 @@ import { GLOBAL_FLAGS } from './fleetctl-flags.ts'
 import { DELETES, GROUPS } from './topics.ts'
 
 /** Help of the program: sections, their bodies indented by a tab. */
-export function programHelp(commands: readonly Command[]): string {
+export function programHelp(commands: readonly Command[], globals = GLOBAL_FLAGS): string {
   const listed = commands.filter(({ hidden }) => hidden !== true)
   const width = Math.max(...listed.map(({ name }) => name.length))
   const groups = GROUPS.map(({ title, about, names }) => {
@@ -19,7 +19,7 @@ export function programHelp(commands: readonly Command[]): string {
     ['USAGE', ['fleetctl [global options] <command> [command options] [arguments...]']],
     ['VERSION', [FLEET_VERSION]],
     ...groups,
-    ['GLOBAL OPTIONS', flagLines(GLOBAL_FLAGS)],
+    ['GLOBAL OPTIONS', flagLines(globals)],
     [
       '',
       [
@@ -31,7 +31,7 @@ export function programHelp(commands: readonly Command[]): string {
 }
 
 /** Help of a command. */
-export function commandHelp(command: Command): string {
+export function commandHelp(command: Command, globals = GLOBAL_FLAGS): string {
   return sections([
     ['NAME', [`fleetctl ${command.name} - ${command.summary}`]],
     ['USAGE', [`fleetctl ${command.name} [options] ${command.usage}`.trimEnd()]],
@@ -41,7 +41,7 @@ export function commandHelp(command: Command): string {
       (DELETES[command.name] ?? (command.effect === 'reads' ? 'Nothing.' : '')).split('\n').filter(Boolean),
     ],
     ['OPTIONS', flagLines(command.flags ?? [])],
-    ['GLOBAL OPTIONS', flagLines(GLOBAL_FLAGS)],
+    ['GLOBAL OPTIONS', flagLines(globals)],
   ])
 }
 

@@ -81,8 +81,14 @@ export interface Access {
 export interface Clusters {
   /** The global flags that choose a cluster. */
   flags: readonly FlagSpec[]
+  /** All global flags that the help names. */
+  shownFlags: readonly FlagSpec[]
   /** Chooses the cluster, before the command does anything. Returns undefined if the user's settings name it. */
-  choose(command: Command, flags: Flags): Promise<{ name: string; access: Access } | undefined>
+  choose(
+    command: Command,
+    flags: Flags,
+    operands: readonly string[],
+  ): Promise<{ name: string; access: Access } | undefined>
   /** Rewrites the commands in a message of ours to those that reach this cluster. */
   advise(text: string): string
 }

@@ -100,10 +100,10 @@ async function runWords(words: readonly string[], io: Io): Promise<number> {
   }
   const command = findCommand(name)
   if (after.some((word, at) => isHelp(word) && !isPassedOn(command, after, at)))
-    return show(commandHelp(command), io)
+    return show(commandHelp(command, io.clusters?.shownFlags), io)
   const { flags, rest } = parse(command, [...before, ...after], io)
   for (const line of flags.overridden()) io.err(`WARNING: ${line}\n`)
-  const settings = await settingsFor(command, flags, io)
+  const settings = await settingsFor(command, flags, rest, io)
   let client: Client | undefined
   const connect = async (): Promise<Client> => {
     client ??= await open(settings, io)
@@ -122,8 +122,13 @@ async function runWords(words: readonly string[], io: Io): Promise<number> {
   }
 }
 
-async function settingsFor(command: Command, flags: Flags, io: Io): Promise<Settings> {
-  const chosen = await io.clusters?.choose(command, flags)
+async function settingsFor(
+  command: Command,
+  flags: Flags,
+  words: readonly string[],
+  io: Io,
+): Promise<Settings> {
+  const chosen = await io.clusters?.choose(command, flags, words)
   if (chosen === undefined) return await readSettings(flags, io)
   // The user's variables are for another cluster.
   const settings = await readSettings(flags, { ...io, env: {} })
@@ -236,7 +241,11 @@ function isPassedOn(command: Command, words: readonly string[], at: number): boo
 }
 
 function help(name: string | undefined, io: Io): number {
-  return show(name === undefined ? programHelp(COMMANDS) : commandHelp(findCommand(name)), io)
+  const globals = io.clusters?.shownFlags
+  return show(
+    name === undefined ? programHelp(COMMANDS, globals) : commandHelp(findCommand(name), globals),
+    io,
+  )
 }
 
 function show(text: string, io: Io): number {

@@ -44,7 +44,7 @@ t.test('every command explains itself, with examples', async t => {
 
 t.test('wrong words get one line and status 2', async t => {
   const cases: [words: string[], pattern: RegExp][] = [
-    [['frobnicate'], /no command 'frobnicate'; it has build, /],
+    [['frobnicate'], /no command 'frobnicate'; .* help` lists its commands/],
     [['help', 'frobnicate'], /no command 'frobnicate'/],
     [['build', '--frobnicate'], /build: Unknown option '--frobnicate'; see orlop build --help/],
     [['build', 'extra'], /build: wrong number of operands; usage: orlop build/],

@@ -6,13 +6,7 @@ import { isCode, type Source } from './sources.ts'
 const ARROWS: Record<string, string[]> = {
   // The host checks user-data as the machines will, and knows which ports they guard.
   // It also builds the dashboard's page into fleetctl.
-  build: [
-    'update-engine',
-    'daemons/lib',
-    'daemons/cloudinit',
-    'daemons/mesh/core',
-    'daemons/fleetctl',
-  ],
+  build: ['update-engine', 'daemons/lib', 'daemons/cloudinit', 'daemons/mesh/core', 'daemons/fleetctl'],
   'update-engine': ['daemons/lib'],
   'daemons/lib': [],
   // This is a separate package that others use too, so it imports nothing of ours.

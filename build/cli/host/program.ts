@@ -118,7 +118,7 @@ function findCommand(name: string): Command {
   if (found) return found
   const names = [...VERBS, ...COMMANDS.map(command => command.name)]
   const near = SYNONYMS.get(name) ?? nearest(name, [...names, 'help'])
-  const advice = near === undefined ? `it has ${names.join(', ')}` : `did you mean '${near}'?`
+  const advice = near === undefined ? '`npm run orlop -- help` lists its commands' : `did you mean '${near}'?`
   const ofServers = clusterCommand.actions!.includes(name)
     ? `for servers run \`npm run orlop -- cluster ${name}\``
     : advice

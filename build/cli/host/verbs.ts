@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Command } from '../../../daemons/fleetctl/command.ts'
+import { GLOBAL_FLAGS } from '../../../daemons/fleetctl/fleetctl-flags.ts'
 import { type Clusters, Failure, type Io } from '../../../daemons/fleetctl/io.ts'
 import { main } from '../../../daemons/fleetctl/main.ts'
 import { COMMANDS } from '../../../daemons/fleetctl/program.ts'
@@ -35,6 +36,10 @@ const FLAGS: readonly FlagSpec[] = [
 ]
 /** These flags, and their variables, name a cluster by its address. */
 const ADDRESSING = ['endpoint', 'tunnel', 'driver']
+/** These lines of a page name the program, and are not to be typed. */
+const HELP_TITLE = /^\tfleetctl (?=\S+ (- |\[options\]))/gm
+/** A user who types one of these verbs alone may mean the virtual machines. */
+const FOR_MACHINES: Readonly<Record<string, string>> = { start: 'up', stop: 'halt', restart: 'reload' }
 const OWN_FLEET = '/var/run/fleet.sock'
 /** The output of these is the user's own text, or data. */
 const VERBATIM = ['logs', 'journal', 'cat', 'events', 'export', 'cp']
@@ -50,6 +55,7 @@ export async function runFleetctl(form: Form, words: string[]): Promise<number> 
 
 class Chooser implements Clusters {
   readonly flags = FLAGS
+  readonly shownFlags: readonly FlagSpec[]
   readonly io: Io
   readonly #form: Form
   #caller: Caller
@@ -58,6 +64,10 @@ class Chooser implements Clusters {
   constructor(form: Form, io: Io) {
     const orlop = form === 'fleetctl' ? undefined : process.env.ORLOP_COMMAND || IN_CHECKOUT
     this.#form = form
+    this.shownFlags = [
+      ...FLAGS,
+      ...GLOBAL_FLAGS.filter(({ names }) => form !== 'verb' || names[0] === 'debug'),
+    ]
     this.#caller = { orlop, kind: undefined, flags: [] }
     const out = (text: string) => io.out(this.#isVerbatim ? text : this.advise(text))
     this.io = { ...io, out, err: text => io.err(this.advise(text)), clusters: this }
@@ -65,14 +75,21 @@ class Chooser implements Clusters {
 
   advise(text: string): string {
     const names = COMMANDS.map(({ name }) => name)
-    return advise(this.#caller, names, asCalled(this.#caller.orlop ?? 'orlop', text))
+    const titled = this.#form === 'verb' ? text.replace(HELP_TITLE, '\torlop ') : text
+    return advise(this.#caller, names, asCalled(this.#caller.orlop ?? 'orlop', titled))
   }
 
-  async choose(command: Command, flags: Flags): ReturnType<Clusters['choose']> {
+  async choose(command: Command, flags: Flags, operands: readonly string[]): ReturnType<Clusters['choose']> {
     const isOn = (name: string) => flags.find(name)?.type === 'bool' && flags.on(name)
     this.#isVerbatim = VERBATIM.includes(command.name) || isOn('json') || isOn('print')
     if (isOn('print') || command.name === 'version') return undefined
     try {
+      const other = this.#form === 'verb' && operands.length === 0 && FOR_MACHINES[command.name]
+      if (other)
+        throw new UsageError(
+          `${command.name}: name an app`,
+          `for virtual machines run \`npm run orlop -- ${other}\``,
+        )
       const choice = await this.#choice(flags)
       const found = choice && (await this.#find(choice, command, flags))
       if (choice === undefined || found === undefined) return undefined
