@@ -1,14 +1,20 @@
 import type { SshOptions } from './io.ts'
 
-/** `sshLine` returns the program and the arguments that run a command on a machine. An empty command opens a shell. */
+/**
+ * `sshLine` returns the program and the arguments that run a command on a machine. An empty command opens a shell.
+ *
+ * @param more arguments of ssh, which go before the usual ones and so overrule them
+ */
 export async function sshLine(
   options: SshOptions,
   host: string,
   command: readonly string[],
   isInteractive: boolean,
+  more: readonly string[] = [],
 ): Promise<[program: string, args: string[]]> {
-  if (options.access === undefined) return ['ssh', sshArguments(options, host, command, isInteractive)]
-  const own = [...(options.forwardAgent ? ['-A'] : []), ...(isInteractive ? ['-t'] : [])]
+  if (options.access === undefined)
+    return ['ssh', [...more, ...sshArguments(options, host, command, isInteractive)]]
+  const own = [...more, ...(options.forwardAgent ? ['-A'] : []), ...(isInteractive ? ['-t'] : [])]
   const [program, ...args] = await options.access.login(host, own)
   return [program!, command.length === 0 ? args : [...args, command.join(' ')]]
 }

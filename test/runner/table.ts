@@ -251,6 +251,8 @@ export const LISTED: readonly Listed[] = [
     seconds: 10,
     of: [...APPS, ...FLEET],
   },
+  { path: 'test/apps/forward.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
+  { path: 'test/apps/copy.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   { path: 'test/apps/access.test.ts', needs: 'processes', tier: 'quick', seconds: 12, of: APPS },
   { path: 'test/apps/backup-restic.test.ts', needs: 'processes', tier: 'quick', seconds: 20, of: APPS },
   { path: 'test/cli/firewall.test.ts', needs: 'processes', tier: 'quick', seconds: 8, of: ['build/cluster'] },

@@ -8,6 +8,7 @@ import { DRAIN_COMMANDS } from './apps-drain.ts'
 import { flag, list, YES } from './apps-flags.ts'
 import { LOGIN_COMMANDS } from './apps-logins.ts'
 import { LOGS_COMMAND } from './apps-logs.ts'
+import { REACH_COMMANDS } from './apps-reach.ts'
 import { ROUTE_FLAGS } from './apps-routes.ts'
 import { SSH_PORT } from './there.ts'
 
@@ -120,6 +121,7 @@ fleetctl rollback shop 3`,
   ...DRAIN_COMMANDS,
   ...ALERT_COMMANDS,
   ...BACKUP_COMMANDS,
+  ...REACH_COMMANDS,
   {
     name: 'exec',
     effect: 'runs',

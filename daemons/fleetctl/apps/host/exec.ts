@@ -1,20 +1,32 @@
 // `fleetctl exec` and `fleetctl run`. Both end in Docker's own client, on the container's machine.
 
 import { containerName } from '#lib/apps/names.ts'
-import type { OneOffBody, RunBody } from '#lib/apps/shapes.ts'
+import type { AppBody, OneOffBody, RunBody, ServiceBody } from '#lib/apps/shapes.ts'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 import { remoteWords, sshLine } from '../../ssh.ts'
 import { type Appd, appPath } from './appd.ts'
 import { existing, operands, serviceOf } from './named.ts'
 
+export interface Container {
+  name: string
+  machine: OneOffBody['machine']
+}
+
 /** `exec` runs a command in a container that runs. */
 export async function exec(context: Context, appd: Appd): Promise<number> {
   const { flags } = context
   const [name, word, ...command] = wordsOf(context, 3, 'exec APP SERVICE COMMAND...')
   const app = await existing(appd, name!)
-  const service = serviceOf(app, word!)
-  const index = flags.number('index') || undefined
+  const container = runningContainer(app, serviceOf(app, word!), flags.number('index') || undefined)
+  await appd.close()
+  const user = flags.text('user') === '' ? [] : [`--user=${flags.text('user')}`]
+  const words = ['exec', hasTerminal(context) ? '-it' : '-i', ...user, container.name, ...command]
+  return await dockerOn(container.machine, words, context)
+}
+
+/** `runningContainer` returns that of an instance, or of the first that is healthy. @throws Failure */
+export function runningContainer(app: AppBody, service: ServiceBody, index: number | undefined): Container {
   const running = service.instances.filter(one => !one.hasEnded && (index ?? one.index) === one.index)
   const instance =
     running.find(({ state }) => state === 'passed') ?? running.find(({ state }) => state === 'starting')
@@ -22,11 +34,10 @@ export async function exec(context: Context, appd: Appd): Promise<number> {
     throw new Failure(
       `${service.name}${index === undefined ? '' : `.${index}`} does not run; see fleetctl apps ${app.name}, or use fleetctl run`,
     )
-  await appd.close()
-  const container = containerName({ app: app.name, service: service.name, ...instance })
-  const user = flags.text('user') === '' ? [] : [`--user=${flags.text('user')}`]
-  const words = ['exec', hasTerminal(context) ? '-it' : '-i', ...user, container, ...command]
-  return await dockerOn(instance.machine, words, context)
+  return {
+    name: containerName({ app: app.name, service: service.name, ...instance }),
+    machine: instance.machine,
+  }
 }
 
 /** `runOnce` runs a command in a new container, which is like those of a service. */

@@ -24,6 +24,8 @@ const RUNS: Readonly<Record<string, Run>> = {
   logs,
   exec,
   run: runOnce,
+  'port-forward': async (context, appd) => (await import('./forward.ts')).portForward(context, appd),
+  cp: async (context, appd) => (await import('./copy.ts')).copy(context, appd),
   start: control('start'),
   stop: control('stop'),
   restart: control('restart'),

@@ -13,7 +13,8 @@ import {
 } from './manifest.ts'
 
 type Bytes = AsyncIterable<Uint8Array>
-type Member = Bytes & { header: Header }
+/** `Member` is an entry of a tar. Its content must be read before the next one comes. */
+export type Member = Bytes & { header: Header }
 
 /** `Visit` gets an item with paths relative to its datum, `''` for the datum itself. It may leave `content` unread. */
 export type Visit = (key: string, item: Item, content: Bytes) => Promise<void>
@@ -105,11 +106,11 @@ class Places {
 }
 
 /** `membersOf` passes on the errors of `bytes` as they are, and turns those of tar into one line. */
-async function* membersOf(bytes: Bytes): AsyncGenerator<Member> {
+export async function* membersOf(bytes: Bytes, advice = AGAIN): AsyncGenerator<Member> {
   const tar = extract()
   let sourceError: unknown
   const explain = (error: unknown): unknown =>
-    sourceError ?? new UserError(`the archive is cut off or damaged (${(error as Error).message})`, AGAIN)
+    sourceError ?? new UserError(`the archive is cut off or damaged (${(error as Error).message})`, advice)
   let wake = (): void => {}
   tar
     .on('drain', () => wake())

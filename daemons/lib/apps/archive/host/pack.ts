@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { constants } from 'node:fs'
 import { lstat, open, readdir, readlink, realpath } from 'node:fs/promises'
 import { pack } from 'tar-stream'
+import { UserError } from '../../../errors.ts'
 import { unlessAbsent } from '../../../host/files.ts'
 import { printable } from '../../../printable.ts'
 import { bytewise, fingerprint, headerOf, type Item, readable, type Trailer } from '../item.ts'
@@ -9,6 +10,8 @@ import { ARCHIVE_FORMAT, MANIFEST_NAME, outermost, placeOf, TRAILER_NAME } from 
 
 const CHUNK_BYTES = 256 << 10
 const SKIPPED_MAX = 100
+
+type Owner = Pick<Item, 'uid' | 'gid'>
 
 /** `packSeeds` returns an archive of the client's files with which new data starts. */
 export function packSeeds(
@@ -30,6 +33,23 @@ export async function* packData(
   yield* packer.tar as AsyncIterable<Uint8Array>
 }
 
+/**
+ * `packTree` streams a plain tar of a file or folder, with one owner and without setuid. It follows no link, and fails if
+ * a file shrinks.
+ *
+ * @param name of its first entry; `.` leaves that out, so that the folder which gets the others keeps its owner and mode
+ */
+export async function* packTree(
+  source: string,
+  name: string,
+  owner: Owner,
+  warn: (line: string) => void,
+): AsyncGenerator<Uint8Array> {
+  const packer = new Packer(warn, owner)
+  packer.packOne(source, name).catch(error => packer.tar.destroy(error))
+  yield* packer.tar as AsyncIterable<Uint8Array>
+}
+
 class Packer {
   readonly tar = pack()
   readonly #hash = createHash('sha256')
@@ -37,9 +57,17 @@ class Packer {
   readonly #warn: (line: string) => void
   /** The first path of each file that has several, within one datum. */
   readonly #linked = new Map<string, string>()
+  /** Only `packTree` has one. */
+  readonly #owner: Owner | undefined
 
-  constructor(warn: (line: string) => void) {
+  constructor(warn: (line: string) => void, owner?: Owner) {
     this.#warn = warn
+    this.#owner = owner
+  }
+
+  async packOne(source: string, name: string): Promise<void> {
+    await this.#walk(bytewise(source), bytewise(name))
+    this.tar.finalize()
   }
 
   async packAll(app: string, places: ReadonlyMap<string, string>): Promise<void> {
@@ -61,12 +89,13 @@ class Packer {
     const file = Buffer.from(source, 'latin1')
     const stats = await unlessAbsent(lstat(file))
     if (stats === undefined) return this.#skip(path, 'was deleted meanwhile')
-    const { uid, gid, mtime } = stats
-    const item = { path, mode: stats.mode & 0o7777, uid, gid, mtime, size: 0, target: '' }
+    const { uid, gid } = this.#owner ?? stats
+    const mode = stats.mode & (this.#owner === undefined ? 0o7777 : 0o777)
+    const item = { path, mode, uid, gid, mtime: stats.mtime, size: 0, target: '' }
     if (stats.isSymbolicLink())
       return await this.#add({ ...item, type: 'symlink', target: await readlink(file, 'latin1') })
     if (stats.isDirectory()) {
-      await this.#add({ ...item, type: 'directory' })
+      if (path !== '.') await this.#add({ ...item, type: 'directory' })
       for (const name of ((await unlessAbsent(readdir(file, 'latin1'))) ?? []).sort())
         await this.#walk(`${source}/${name}`, `${path}/${name}`)
       return
@@ -88,6 +117,8 @@ class Packer {
         at += bytesRead
       }
     })
+    if (isShort && this.#owner !== undefined)
+      throw new UserError(`${printable(readable(source))} shrank while it was read`, 'run the command again')
     if (isShort) this.#skip(path, 'shrank meanwhile, and is filled up with zeros')
   }
 
