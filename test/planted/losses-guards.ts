@@ -13,7 +13,7 @@ export const GUARDS_LOSSES: readonly Mistake[] = [
   },
   {
     name: 'noRedirectToHttps',
-    edits: edits('daemons/apps/ingress/web.ts', ['...(route.isPlain\n', '...(true\n']),
+    edits: edits('daemons/apps/ingress/web.ts', ['const needsHttps = !isPlain', 'const needsHttps = false']),
     test: 'daemons/apps/ingress/config.test.ts',
     grep: '/for routes/',
   },

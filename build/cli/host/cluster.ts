@@ -14,6 +14,7 @@ import { packProgram } from '../../cluster/host/pack.ts'
 import { readKeyFiles } from '../../cluster/host/prepare.ts'
 import {
   appPorts,
+  appRoutes,
   deploy,
   dnsAdvice,
   fleetctl,
@@ -244,7 +245,8 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
   if (isDryRun || parsed.operands[0] !== 'create') return 0
   const status = words === undefined ? 0 : await deploy(session, words)
   if (status !== 0) return status
-  for (const line of [...(await dnsAdvice(session, routes, parsed.rest)), ...(await unsetAdvice(session))])
+  const served = words === undefined ? [] : await appRoutes(words)
+  for (const line of [...(await dnsAdvice(session, served, parsed.rest)), ...(await unsetAdvice(session))])
     session.print(line)
   return 0
 }

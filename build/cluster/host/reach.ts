@@ -6,7 +6,10 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { Phase } from '#lib/apps/head.ts'
 import { isExampleHost, isPrivateHost } from '#lib/apps/ingress/hosts.ts'
+import { toText } from '#lib/apps/ingress/spelling.ts'
+import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'
+import type { Printed } from '#lib/apps/translate/print.ts'
 import { UserError } from '#lib/errors.ts'
 import { runTool, tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
@@ -113,8 +116,19 @@ export async function whyNoDeploy(words: readonly string[]): Promise<string[]> {
 
 /** `appPorts` returns the ports at which the app of a deploy expects strangers. @throws UserError */
 export async function appPorts(words: readonly string[]): Promise<AppPort[]> {
-  const printed = await runTool(process.execPath, [...FLEETCTL, 'deploy', '--print', '--json', ...words])
-  return publicPorts(JSON.parse(`${printed}`))
+  return publicPorts(await printedBy(words))
+}
+
+/** `appRoutes` returns the routes of a deploy's flags and file, as `--route` takes them. @throws UserError */
+export async function appRoutes(words: readonly string[]): Promise<string[]> {
+  const { routes = [] } = await printedBy(words)
+  return routes.map(route => `${urlOf(route)}=${toText(route)}`)
+}
+
+async function printedBy(words: readonly string[]): Promise<Printed> {
+  return JSON.parse(
+    `${await runTool(process.execPath, [...FLEETCTL, 'deploy', '--print', '--json', ...words])}`,
+  )
 }
 
 /**
@@ -137,7 +151,7 @@ export async function dnsAdvice(
     ),
   )
   const lines = [...hostsOf(routes)].map(async host => {
-    const found = RESERVED.test(host) ? [] : await resolve4(host).catch(() => [])
+    const found = RESERVED.test(host) ? [] : await resolve4(host.replace('*', 'any-name')).catch(() => [])
     if (found.some(address => addresses.includes(address))) return []
     const records = addresses.map(address => `A ${address}`).join(', ')
     const advice = `${host} does not point here yet: add ${records}.`

@@ -43,6 +43,20 @@ t.test('the whole text for routes', async t => {
   t.strictSame([...files.values()].slice(0, 2), ['chain and key', `/run/ingress/${pem} shop.test\n`])
 })
 
+// test/apps/proxy-rules.test.ts gives such rules to the real HAProxy.
+t.test('the whole text for guards, redirects and wildcards', async t => {
+  const guard = { allow: ['192.0.2.0/24'], users: ['ann'], logins: { salt: 'SALT', hashes: ['HASH'] } }
+  const { text } = configFor({
+    routes: [
+      { ...ROUTE, host: '*.shop.test', isCompressed: true },
+      { ...ROUTE, host: 'admin.shop.test', guard },
+      { ...ROUTE, service: '', target: 0, redirect: { scheme: 'https', host: 'www.shop.test' } },
+    ],
+  })
+  const routing = text.slice(text.indexOf('  use_backend'))
+  t.equal(routing, expectedText('haproxy/rules.txt', routing))
+})
+
 t.test('the whole text for ports: host_ip is kept, and 80 and 443 stay closed', async t => {
   const { text } = configFor({
     ports: [
@@ -57,6 +71,16 @@ t.test('a name cannot add a word or a line', async t => {
   for (const field of ['host', 'path', 'app', 'service'])
     for (const value of ['a b', 'a\nb', 'a#'])
       t.throws(() => configFor({ routes: [{ ...ROUTE, [field]: value }] }), /not allowed/, field)
+  for (const value of ['a b', 'a\nb', "a'", 'a)', '%[src]'])
+    for (const rule of [
+      { host: `*.${value}` },
+      { redirect: { host: value } },
+      { redirect: { host: 'a', scheme: value } },
+      { guard: { allow: [value] } },
+      { guard: { users: [], logins: { salt: value, hashes: [] } } },
+      { guard: { users: [], logins: { salt: 'a', hashes: [value] } } },
+    ])
+      t.throws(() => configFor({ routes: [{ ...ROUTE, ...rule }] }), /not allowed|invalid/)
   t.throws(
     () => configFor({ routes: [{ ...ROUTE, trustedProxies: ['::1\n::/0'] }] }),
     /invalid --trusted-proxy/,

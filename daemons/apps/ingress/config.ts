@@ -6,7 +6,7 @@ import { LIMIT_SETTING, LIMIT_TABLES, portLimits, webLimits } from './limits.ts'
 import { BUFFER_BYTES, HEADERS_MAX, LOG_SOCKET, portLog, webLog } from './log.ts'
 import { RESOLVERS, serversOf } from './servers.ts'
 import { webSections } from './web.ts'
-import { type Keep, word } from './words.ts'
+import { hostWord, type Keep, word } from './words.ts'
 
 /** A connection takes two files. Unlike `maxconn`, this limit yields to a lower one of the system. */
 const FILES_MAX = 20_480
@@ -46,6 +46,8 @@ export interface ProxyInput {
   thumbprint: string
   /** The health path then fails, so that load balancers use the other machines. */
   isDrained?: boolean
+  /** The hosts of apps that HAProxy refuses. Another app's wildcard must not get their requests and passwords. */
+  leftOut?: readonly string[]
 }
 
 export interface ProxyConfig {
@@ -104,7 +106,9 @@ export function configOf(input: ProxyInput, layout: Layout): ProxyConfig {
       )
       continue
     }
-    const list = [...input.certificates].map(([host, pem]) => `${keep(pem, 'pem')} ${word(host)}\n`).join('')
+    const list = [...input.certificates]
+      .map(([host, pem]) => `${keep(pem, 'pem')} ${hostWord(host)}\n`)
+      .join('')
     const tls = ` ssl strict-sni crt-list ${keep(list, 'list')} alpn h2,http/1.1`
     const binds = listeners.map(one => bind(one) + (one.port === HTTPS_PORT ? tls : ''))
     const limits = webLimits(input.routes, keep, layout.timeFactor)

@@ -1,7 +1,7 @@
 // The lines that the proxy logs: docs/protocols/apps-ingress.md, "The log".
 
 import type { Destination, Wants } from '#lib/apps/ingress/wants.ts'
-import { type Keep, word } from './words.ts'
+import { hostWord, type Keep, word } from './words.ts'
 
 /** That of the journal's namespace `proxy`. ingress.service asks for it. */
 export const LOG_SOCKET = '/run/systemd/journal.proxy/dev-log'
@@ -26,9 +26,12 @@ const OTHER_PROTOCOL =
  */
 const CAUSES = [
   ['--', 'served'],
+  ['LRredirect', 'redirected'],
   ['LR', 'redirected to HTTPS'],
   ['PRunknown', 'no app has this address'],
   ['PRlimit', 'the address has more connections or requests than CONNECTIONS_PER_ADDRESS allows'],
+  ['PRaddress', 'the route does not allow this address'],
+  ['PRpassword', 'the name or the password is wrong'],
   ['PR', 'the request is invalid'],
   ['SChttps', `${NO_INSTANCE}, or the port does not speak TLS`],
   ['SCh2c', `${NO_INSTANCE}, or the port does not speak HTTP/2`],
@@ -53,9 +56,9 @@ const CAUSES = [
 /** By HAProxy's number for a connection's error. With none, it is the request that is at fault. */
 const UNREAD = [['0', `it is invalid, took over a minute, or ${TOO_LARGE}`]]
 
-/** `labelOf` returns the start of each line about a service, by which `fleetctl logs` finds it. */
+/** `labelOf` returns the start of each line about a service, by which `fleetctl logs` finds it. A redirect has none. */
 function labelOf({ app, service }: Destination): string {
-  return word(`${app}.${service}`)
+  return word(`${app}.${service || '-'}`)
 }
 
 /** `webLog` returns the settings of the frontend for routes. No line has a query, which may hold a secret. */
@@ -63,7 +66,7 @@ export function webLog(routes: Wants['routes'], socket: string, keep: Keep): str
   const request = `%ST %HM %[var(txn.host),bytes(0,${HOST_BYTES_MAX}),json(ascii)]%HPO`
   // A request that cannot be read has no route. With TLS its host is known, and the shortest path stands for that.
   const longestFirst = routes.toSorted((a, b) => b.path.length - a.path.length)
-  const labels = new Map(longestFirst.map(route => [word(route.host), labelOf(route)]))
+  const labels = new Map(longestFirst.map(route => [hostWord(route.host), labelOf(route)]))
   const label = `%[ssl_fc_sni,lower,map_str(${keep(mapText(labels), 'map')},-)]`
   return [
     ...target(socket, routes),

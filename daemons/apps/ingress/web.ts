@@ -1,13 +1,22 @@
 // The sections of HAProxy's configuration for routes.
 
+import { isWildcardHost, normalHost, wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import type { Wants } from '#lib/apps/ingress/wants.ts'
 import { DIRECT_VISITOR, FORWARDING_HEADERS, trustRules } from './forwarded.ts'
 import { ROUTE_LIMIT } from './limits.ts'
 import { routeLog, UNKNOWN_LOG } from './log.ts'
+import { addressRules, COMPRESSION, passwordRules, redirectRules } from './rules.ts'
 import { HELD, serversName, serversOf } from './servers.ts'
 import { type Keep, word } from './words.ts'
 
 type Route = Wants['routes'][number]
+
+interface WebInput {
+  routes: readonly Route[]
+  thumbprint: string
+  isDrained?: boolean
+  leftOut?: readonly string[]
+}
 
 /** Load balancers ask for this path, with any host. The extension's script `stop` looks for it. */
 const HEALTH_PATH = '/.well-known/orlop/health'
@@ -16,16 +25,9 @@ const RETRY_AFTER_SECONDS = 30
 /** `webSections` returns the frontend, which begins with `settings`, and its backends. @throws UserError */
 export function webSections(
   settings: readonly string[],
-  { routes, thumbprint, isDrained }: { routes: readonly Route[]; thumbprint: string; isDrained?: boolean },
+  { routes, thumbprint, isDrained, leftOut = [] }: WebInput,
   keep: Keep,
 ): string[][] {
-  const rules = routes
-    .toSorted((a, b) => b.path.length - a.path.length)
-    .map(route => {
-      const { host, path } = route
-      const paths = path === '' ? '' : ` { var(txn.path) -m beg ${word(path.replace(/\/?$/, '/'))} }`
-      return `use_backend ${backendName(route)} if { var(txn.host) -m str ${word(host)} }${paths}`
-    })
   const challenge = `http-request return status 200 content-type text/plain lf-string '%[path,field(4,/)].${thumbprint}' if { path -m reg '^/\\.well-known/acme-challenge/[A-Za-z0-9_-]+$' }`
   return [
     [
@@ -39,7 +41,7 @@ export function webSections(
       'http-request set-var(txn.host) req.hdr(host),host_only,lower,rtrim(.)',
       // With a slash at both ends, /api matches /api and /api/v1, but not /apiary.
       'http-request set-var-fmt(txn.path) %[path]/',
-      ...rules,
+      ...choiceRules(routes, leftOut),
       'default_backend unknown',
     ],
     // No request goes here. A weight is the one switch that a running proxy takes without its experimental mode.
@@ -50,6 +52,30 @@ export function webSections(
       "http-request deny status 404 content-type text/plain string 'No app has this address.'",
     ],
     ...new Map(routes.map(route => [backendName(route), backendOf(route, keep)])).values(),
+  ]
+}
+
+/** An exact host wins over a wildcard, also for the paths that it has no route for. Then the longest path wins. */
+function choiceRules(routes: readonly Route[], leftOut: readonly string[]): string[] {
+  const isHost = (host: string): string =>
+    isWildcardHost(host)
+      ? `{ var(txn.host) -m reg '^[a-z0-9_-]+\\.${word(host.slice(2)).replaceAll('.', '\\.')}$' }`
+      : `{ var(txn.host) -m str ${word(host)} }`
+  const rule = (route: Route): string => {
+    const { host, path } = route
+    const paths = path === '' ? '' : ` { var(txn.path) -m beg ${word(path.replace(/\/?$/, '/'))} }`
+    return `use_backend ${backendName(route)} if ${isHost(host)}${paths}`
+  }
+  const longestFirst = routes.toSorted((a, b) => b.path.length - a.path.length)
+  const wildcards = longestFirst.filter(({ host }) => isWildcardHost(host))
+  const covered = [...new Set([...routes.map(({ host }) => host), ...leftOut])].filter(
+    // A host that is left out may be the reason of the refusal.
+    host => normalHost(host) === host && wildcards.some(one => one.host === wildcardOver(host)),
+  )
+  return [
+    ...longestFirst.filter(route => !wildcards.includes(route)).map(rule),
+    ...covered.map(host => `use_backend unknown if ${isHost(host)}`),
+    ...wildcards.map(rule),
   ]
 }
 
@@ -66,20 +92,35 @@ function healthRules(): string[] {
   ]
 }
 
+/** Routes with one name share a backend, so the name has all by which their backends differ. */
 function backendName(route: Route): string {
-  return `${route.isPlain ? 'http' : 'https'}:${serversName(route)}`
+  const { app, host, isPlain, redirect, guard, isCompressed } = route
+  return [
+    isPlain ? 'http' : 'https',
+    redirect ? word(`${app}:redirect:${redirect.scheme ?? 'same'}:${redirect.host}`) : serversName(route),
+    ...(isCompressed ? ['gzip'] : []),
+    ...(guard ? ['guard', word(host.replace(/^\*/, '_'))] : []),
+  ].join(':')
 }
 
 /** Apps may share a host and trust different proxies, so only the backend can tell whether the visitor has HTTPS. */
 function backendOf(route: Route, keep: Keep): string[] {
-  return [
+  const { isPlain, redirect, guard } = route
+  // A redirect takes one hop, unless it first asks for a password.
+  const needsHttps = !isPlain && (redirect === undefined || guard?.users !== undefined)
+  const entry = [
     `backend ${backendName(route)}`,
     ...routeLog(route),
     ...ROUTE_LIMIT,
     ...trustRules(route.trustedProxies ?? [], keep),
-    ...(route.isPlain
-      ? []
-      : ['http-request redirect scheme https code 308 if { var(txn.scheme) -m str http }']),
+    ...addressRules(guard, keep),
+    ...(needsHttps ? ['http-request redirect scheme https code 308 if { var(txn.scheme) -m str http }'] : []),
+    ...passwordRules(guard, keep),
+  ]
+  if (redirect !== undefined) return [...entry, ...redirectRules(redirect)]
+  return [
+    ...entry,
+    ...(route.isCompressed ? COMPRESSION : []),
     ...FORWARDING_HEADERS,
     `http-error status 503 content-type text/plain string 'This service is not available just now.' hdr Retry-After ${RETRY_AFTER_SECONDS} hdr Cache-Control no-store`,
     // A request fails if the service closes an idle connection just as it is sent. Some do so after 2 s, so we are first.

@@ -11,3 +11,8 @@ export function word(text: string): string {
   if (!WORD.test(text)) throw new UserError('a name or path has a character that is not allowed')
   return text
 }
+
+/** `hostWord` is `word` for a host, which may be a wildcard. @throws UserError */
+export function hostWord(host: string): string {
+  return host.startsWith('*.') ? `*.${word(host.slice(2))}` : word(host)
+}

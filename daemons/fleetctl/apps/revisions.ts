@@ -1,6 +1,7 @@
 // The texts about an app's revisions: what each holds, and the plans of a rollback and a removal.
 
 import { portName, portWay, publishedOf } from '#lib/apps/access/published.ts'
+import { allRoutes } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { AppBody, Change, RollbackPlan } from '#lib/apps/shapes.ts'
@@ -68,7 +69,7 @@ export function outlineOfRollback(app: AppBody, asked: number | undefined): Roll
 
 /** `undeployLines` is the plan of a removal. */
 export function undeployLines(app: AppBody, deletesData: boolean): string[] {
-  const { name, target, services, ports, routes, home, data = [] } = app
+  const { name, target, services, ports, home, data = [] } = app
   const gone = (name: string, detail: string): Change => ({ sign: '-', name, detail })
   return [
     `${name}${target === 0 ? '' : `, revision ${target},`} is to be removed`,
@@ -77,7 +78,7 @@ export function undeployLines(app: AppBody, deletesData: boolean): string[] {
       ...(app.published ?? publishedOf({ ports, services: [] })).map(one =>
         gone(portName(one), portWay(one)),
       ),
-      ...routes.map(route => gone(urlOf(route), `-> ${toText(route)}`)),
+      ...allRoutes(app).map(route => gone(urlOf(route), `-> ${toText(route)}`)),
       ...(home && deletesData
         ? [
             gone(

@@ -3,6 +3,7 @@
 import { portName } from '#lib/apps/access/published.ts'
 import { portLine } from '#lib/apps/access/reach.ts'
 import type { RolloutFailure } from '#lib/apps/head.ts'
+import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { ProxyChoices } from '#lib/apps/revision.ts'
@@ -188,14 +189,14 @@ export function appLines(app: AppBody, now: number): string[] {
 
 /** `entranceLines` shows the ports and routes of an app, and what keeps visitors from them. */
 export function entranceLines(app: AppBody, now: number): string[] {
-  const { routes, ingress } = app
+  const { ingress } = app
   return [
     ...portLines(app),
-    ...routes.map(route => {
+    ...allRoutes(app).map(route => {
       const certificate = route.isPlain
         ? undefined
         : ingress?.certificates.find(({ host }) => host === route.host)
-      return `${urlOf(route)} -> ${toText(route)}${certificate ? `, certificate: ${certificateText(certificate, now)}` : ''}`
+      return `${urlOf(route)} -> ${toText(route)}${rulesText(route)}${certificate ? `, certificate: ${certificateText(certificate, now)}` : ''}`
     }),
     ...(ingress === undefined ? [] : proxyLines(ingress)),
   ]

@@ -3,6 +3,9 @@
 import { portName, portWay } from '#lib/apps/access/published.ts'
 import { whoText } from '#lib/apps/access/reach.ts'
 import type { BackupRow } from '#lib/apps/backup/shapes.ts'
+import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
+import { toText } from '#lib/apps/ingress/spelling.ts'
+import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { AppBody, ServiceBody } from '#lib/apps/shapes.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
 import { moveOf, serviceState } from '#lib/troubles/apps.ts'
@@ -14,7 +17,7 @@ export { appTroubles, moveOf } from '#lib/troubles/apps.ts'
 
 /** `appRow` describes an app that has these troubles. */
 export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
-  const { name, phase, target, waiting, routes, services } = app
+  const { name, phase, target, waiting, services } = app
   // An older appd does not say who reaches them.
   const ports = app.published === undefined ? app.ports : []
   const access = accessRows(app)
@@ -25,13 +28,14 @@ export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
       ? 'removed, its data is kept'
       : `revision ${target}, ${phase}${record && `, ${record}`}`
   const calm = move !== undefined ? 'moving' : phase === 'removed' ? 'idle' : 'good'
-  const urls = routes.map(({ isPlain, host, path }) => `${isPlain ? 'http' : 'https'}://${host}${path}`)
+  const urls = allRoutes(app).map(urlOf)
   return {
     name,
     level: troubles.toSorted(byLevel)[0]?.level ?? calm,
     state: move === undefined ? rest : `${move}${waiting && `, waits for ${waiting}`}`,
     links: [
-      ...urls.map(url => ({ text: url, url })),
+      // No browser can open a wildcard.
+      ...urls.map(url => ({ text: url, ...(!url.includes('*') && { url }) })),
       ...ports.map(({ address, published }) => ({ text: `port ${address && `${address}:`}${published}` })),
     ],
     ...(access.length > 0 && { access }),
@@ -40,8 +44,12 @@ export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
 }
 
 /** These are no troubles: a user may want each of them, and a trouble that lasts sends an alert. */
-function accessRows({ published = [], firewallNotes = [], services }: AppBody): AccessRow[] {
+function accessRows(app: AppBody): AccessRow[] {
+  const { published = [], firewallNotes = [], services } = app
   const rows = [
+    ...allRoutes(app)
+      .filter(route => route.redirect !== undefined || rulesText(route) !== '')
+      .map(route => ({ what: urlOf(route), text: toText(route) + rulesText(route), isWarning: false })),
     ...published.map(port => ({
       what: `${portName(port)} ${portWay(port)}`,
       text: whoText(port),

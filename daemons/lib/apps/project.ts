@@ -42,6 +42,8 @@ export interface ChoiceChanges extends ProxyChoices {
 /** `KnownChoices` is the part of a plan by which a client sees that an `appd` has not ignored a newer flag. */
 export interface KnownChoices {
   knownChoices?: readonly (keyof ProxyChoices)[]
+  /** It has read the file's x-routes. */
+  knowsFileRoutes?: boolean
 }
 
 export interface TranslateInput {

@@ -1,7 +1,7 @@
 /*
  * A revision is one deployed version of an app. It is stored once and never changed (docs/protocols/apps-rollout.md).
- * It holds the app's secrets, so no part of `container`, `files` or `certificates` may reach a unit, a plan, a log or
- * an answer.
+ * It holds the app's secrets, so no part of `container`, `files`, `certificates` or `logins` may reach a unit, a plan, a
+ * log or an answer.
  */
 
 import type { Arch } from '../architecture.ts'
@@ -18,7 +18,10 @@ export interface Revision {
   data: Datum[]
   /** TCP ports that answer on every machine. */
   ports: Port[]
+  /** Those that every release can serve. `allRoutes` adds the others. */
   routes: Route[]
+  /** Redirects, and all routes of guarded and wildcard hosts. An older proxy does not see them, and answers 404. */
+  ruledRoutes?: Route[]
   /** The `K=V` that the home must have; undefined if no service lives at home. */
   homeMetadata?: string[]
   /** The names that Compose gives the networks for which the app's own stands, such as `shop_default`. */
@@ -46,6 +49,8 @@ export interface Ownership {
 export interface Choices extends ProxyChoices {
   /** `[http://]HOST[/PATH]` to `[h2c://|https://]SERVICE[:PORT]`. A stored key may have any spelling. */
   routes: Record<string, string>
+  /** In a stored revision, those of them whose host is in its `ruledRoutes`. `rememberedChoices` puts them back. */
+  ruledRoutes?: Record<string, string>
   scale: Record<string, number>
   /** Absolute paths on the client that are data, although they have content. */
   data: string[]
@@ -171,14 +176,30 @@ export interface Port {
 }
 
 export interface Route {
+  /** It may begin with `*.`, which stands for one label. */
   host: string
   /** `''` or a path that begins with `/`. */
   path: string
   isPlain: boolean
+  /** `''` for a redirect, whose `target` is 0. */
   service: string
   target: number
   /** The protocol of the service: HTTP/2 without TLS, or TLS. Absent for plain HTTP/1. */
   protocol?: 'h2c' | 'https'
+  /** Without a scheme, the visitor keeps its own. */
+  redirect?: { host: string; scheme?: 'http' | 'https' }
+  /** The same for all routes of a host. */
+  guard?: Guard
+  isCompressed?: boolean
+}
+
+/** `Guard` says who may visit a host. With both `allow` and `users`, both must hold. */
+export interface Guard {
+  /** Addresses and networks. */
+  allow?: string[]
+  users?: string[]
+  /** The `loginHash` of each user. A status leaves it out. */
+  logins?: { salt: string; hashes: string[] }
 }
 
 /** `keyOf` names a datum in heads and messages: `volume reader_db`, or its path. */

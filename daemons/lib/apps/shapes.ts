@@ -232,6 +232,8 @@ export interface AppBody {
   /** Names the machines on which the firewall is not as on the one that answers. */
   firewallNotes?: string[]
   routes: Route[]
+  /** As in a revision. An older fleetctl would show them as open routes to a service. */
+  ruledRoutes?: Route[]
   /** Absent if the app has no port and no route. */
   ingress?: IngressBody
 }

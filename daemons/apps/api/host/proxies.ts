@@ -1,4 +1,5 @@
 import { json } from 'node:stream/consumers'
+import type { ProxyBody } from '#lib/apps/drain/shapes.ts'
 import type { Home } from '#lib/apps/head.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
 import type { LocalFleet } from '../../fleet/host/fleet.ts'
@@ -17,12 +18,11 @@ interface Parts {
 
 /** `proxiesOf` asks the machines themselves, because their reports in etcd exist only once an app has a port. */
 export async function proxiesOf({ fleet, sites, ingress }: Parts): Promise<Proxies> {
-  const proxies: Required<Proxies> = { having: [], lacking: [], older: [], failed: [] }
+  const proxies: Required<Proxies> = { having: [], lacking: [], older: [], withoutRules: [], failed: [] }
   const ask = async ({ id, name }: Home): Promise<void> => {
     const peer = { ...sites.peer(id), signal: AbortSignal.timeout(PROXIES_MS_MAX) }
-    const { isInstalled } = (await json(await open(peer, 'GET', '/v1/site/ingress'))) as {
-      isInstalled: boolean
-    }
+    const { isInstalled, knowsRules } = (await json(await open(peer, 'GET', '/v1/site/ingress'))) as ProxyBody
+    if (isInstalled && !knowsRules) proxies.withoutRules.push(name)
     proxies[isInstalled ? 'having' : 'lacking'].push(name)
     const report = ingress.view().reports.get(id)
     if (isInstalled && report !== undefined && !report.knowsChoices) proxies.older.push(name)

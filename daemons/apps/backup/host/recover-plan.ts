@@ -5,6 +5,7 @@ import type { AppManifest, ClusterManifest } from '#lib/apps/backup/manifest.ts'
 import { type Planned, planRestore, renumbered } from '#lib/apps/backup/plan.ts'
 import { nameOf, roomFor, type Stored } from '#lib/apps/backup/points.ts'
 import type { RecoveryBody } from '#lib/apps/backup/shapes.ts'
+import { allRoutes } from '#lib/apps/ingress/rules.ts'
 import { neededPaths } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import type { Revision } from '#lib/apps/revision.ts'
@@ -208,7 +209,7 @@ export function todoOf(
     ...entries.map(({ wanted }) => wanted),
     ...running.flatMap(app => app.revisions.get(app.head.target) ?? []),
   ]
-  const hosts = [...new Set(revisions.flatMap(({ routes }) => routes.map(({ host }) => host)))]
+  const hosts = [...new Set(revisions.flatMap(allRoutes).map(({ host }) => host))]
   const pinned = units.filter(isPinned).map(({ name }) => name)
   const hasPulls = entries.some(({ wanted }) => wanted.services.some(({ image }) => !image.isSent))
   const hasLogins = Object.keys(keys).some(key => key.startsWith('/_orlop/logins/'))

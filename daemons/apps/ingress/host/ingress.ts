@@ -90,7 +90,7 @@ export class Ingress {
 
   /** Says whether this machine's proxy serves all that the apps want. */
   async state(): Promise<ProxyBody> {
-    return { isInstalled: await this.proxy.haproxy.isInstalled(), ...this.#state }
+    return { isInstalled: await this.proxy.haproxy.isInstalled(), ...this.#state, knowsRules: true }
   }
 
   /** Stops the proxy until `resume`. It returns when the requests are finished. */

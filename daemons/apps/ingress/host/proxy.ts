@@ -37,7 +37,13 @@ export class LocalProxy {
     isDrained = false,
   ): Promise<ProxyReport> {
     const isInstalled = await this.haproxy.isInstalled()
-    const report: ProxyReport = { ...NO_PROXY, isInstalled, unbound: [], knowsChoices: true }
+    const report: ProxyReport = {
+      ...NO_PROXY,
+      isInstalled,
+      unbound: [],
+      knowsChoices: true,
+      knowsRules: true,
+    }
     try {
       // The extension's files vanish for a moment while another is installed. A proxy that ran on without its
       // configuration would look like another program that holds the ports.
@@ -117,6 +123,7 @@ function only(input: ProxyInput, isKept: (app: string) => boolean): ProxyInput {
   return {
     ...input,
     routes,
+    leftOut: input.routes.map(({ host }) => host).filter(host => !hosts.has(host)),
     listeners: input.listeners.filter(({ to }) => (to === 'web' ? routes.length > 0 : isKept(to.app))),
     certificates: new Map([...input.certificates].filter(([host]) => hosts.has(host))),
   }

@@ -4,10 +4,11 @@ import { text as textOf } from 'node:stream/consumers'
 import { PEM_BYTES_MAX, readCertificate } from '#lib/apps/ingress/pem.ts'
 import { routeKey } from '#lib/apps/ingress/spelling.ts'
 import { readTrustedProxies } from '#lib/apps/ingress/trusted.ts'
-import type { ChoiceChanges, KnownChoices } from '#lib/apps/project.ts'
+import type { ChoiceChanges, KnownChoices, Project } from '#lib/apps/project.ts'
 import type { PlanBody } from '#lib/apps/shapes.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
+import { fieldsOf } from '#lib/object.ts'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 
@@ -47,6 +48,14 @@ export function requireKnownChoices(choices: ChoiceChanges, plan: PlanBody & Kno
       throw new Failure(
         `${flag} needs a newer release on the machines; update them first. Nothing was changed`,
       )
+}
+
+/** `requireKnownRoutes` stops a deploy whose x-routes the `appd` that has planned it would ignore. */
+export function requireKnownRoutes({ compose }: Project, plan: PlanBody & KnownChoices): void {
+  if (!plan.knowsFileRoutes && fieldsOf(compose)['x-routes'] !== undefined)
+    throw new Failure(
+      'x-routes needs a newer release on the machines; update them first. Nothing was changed',
+    )
 }
 
 /** `word` names one file, or several with commas between them. */

@@ -15,7 +15,7 @@ import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 import { jsonText, linesText, OLDER_APPD, planLines } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
-import { readChoices, requireKnownChoices } from './choices.ts'
+import { readChoices, requireKnownChoices, requireKnownRoutes } from './choices.ts'
 import { askDryRun } from './dry-run.ts'
 import { begin, confirm, follow, requireTerminal, whenAvailable } from './follow.ts'
 import { type Gathered, OwnImages } from './images.ts'
@@ -64,6 +64,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
     own.gather(read, unsent, wanted, arch),
   )
   requireKnownChoices(choices, plan)
+  requireKnownRoutes(project, plan)
   if (plan.warning !== undefined) io.err(linesText([plan.warning]))
   if (plan.refusals.length > 0) {
     io.err(linesText([...plan.refusals, 'Nothing was changed.']))

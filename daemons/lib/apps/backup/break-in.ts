@@ -6,6 +6,8 @@ import { UserError } from '../../errors.ts'
 import type { UnitBody } from '../../fleet/shapes.ts'
 import { decodePath } from '../../http/escapes.ts'
 import { portName, portWay, publishedOf } from '../access/published.ts'
+import { allRoutes, rulesText } from '../ingress/rules.ts'
+import { toText } from '../ingress/spelling.ts'
 import type { Revision } from '../revision.ts'
 import { rootReasons } from '../translate/root.ts'
 import type { ClusterManifest } from './manifest.ts'
@@ -69,11 +71,13 @@ export function unitLines(units: readonly UnitBody[]): string[] {
 
 /** `revisionLines` shows what an app will run and open, and none of its secrets. @param data the keys in its point */
 export function revisionLines(revision: Revision, data: readonly string[]): string[] {
-  const { deployed, services, routes, choices } = revision
+  const { deployed, services, choices } = revision
   const lists = {
     data,
     published: publishedOf(revision).map(port => `${portName(port)} ${portWay(port)}`),
-    routes: routes.map(({ host, path, service, target }) => `${host}${path} -> ${service}:${target}`),
+    routes: allRoutes(revision).map(
+      route => `${route.host}${route.path} -> ${toText(route)}${rulesText(route)}`,
+    ),
     'trusted proxies': choices.trustedProxies ?? [],
     'certificates from': choices.acme ? [choices.acme] : [],
     'your own certificates, with their old keys': Object.keys(choices.certificates ?? {}),

@@ -5,7 +5,9 @@ import { DEFAULT_ARCH } from '../../architecture.ts'
 import { archOfMachine, hasMetadata } from '../../fleet/architecture.ts'
 import { isWithin } from '../archive/manifest.ts'
 import type { Head, Home, Transfer } from '../head.ts'
+import { withGuardsOf } from '../ingress/rules.ts'
 import { appPathsOf, lastMounts, mountsOf, withAppPaths } from '../mounted.ts'
+import { guardNotes } from '../plan/guards.ts'
 import { clashes } from '../plan/ingress.ts'
 import { runningOf } from '../plan/plan.ts'
 import { keyOf, type Revision } from '../revision.ts'
@@ -47,7 +49,7 @@ export interface Planned extends Pick<TransferPlan, 'lines' | 'notes' | 'refusal
 export function planRestore(scene: Scene, point: Point, manifest: AppManifest, isDataOnly: boolean): Planned {
   const { app, home, view, now } = scene
   const running = runningOf(app)
-  const wanted = isDataOnly && running !== undefined ? running : manifest.revision
+  const wanted = isDataOnly && running !== undefined ? running : withGuardsOf(running, manifest.revision)
   const isKept = isDeepStrictEqual(app?.revisions.get(wanted.number), wanted)
   const revision = isKept || app === undefined ? wanted : renumbered(wanted, app.head.last + 1)
   const [name, old, time] = [manifest.app, app?.head.home, timeText(point.at, now)]
@@ -69,7 +71,8 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
       const stays = old?.id === home.id && app!.head.made.includes(key)
       return `${key} is not in the point, and ${stays || isAppPath(key) ? `stays as it is` : 'starts empty'}`
     })
-  notes.push(...neighbourNotes(scene, revision, manifest.data))
+  notes.push(...neighbourNotes(scene, revision, manifest.data), ...guardNotes(running, revision))
+  if (!isDataOnly && wanted !== manifest.revision) notes.push('its hosts keep the allow and users of today')
   const refusals = [
     ...(isDataOnly && running === undefined ? [`--data-only: ${name} has no revision. Leave it out`] : []),
     ...refusalsOf(scene, revision, manifest.data),

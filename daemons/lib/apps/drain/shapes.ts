@@ -43,6 +43,8 @@ export interface ProxyBody {
   state?: 'unknown' | 'unneeded' | 'serves' | 'fails'
   /** With `fails`. */
   why?: string
+  /** As in `ProxyReport`. */
+  knowsRules?: boolean
 }
 
 export interface ServingBody {

@@ -17,9 +17,22 @@ export function normalHost(text: string): string | undefined {
   return HOST.test(host) ? host : undefined
 }
 
+/** `isWildcardHost` tells whether a host stands for all with one more label. */
+export function isWildcardHost(host: string): boolean {
+  return host.startsWith('*.')
+}
+
+/** `wildcardOver` returns the wildcard that covers a host, which may be that host. A single label has none. */
+export function wildcardOver(host: string): string | undefined {
+  return host.includes('.') ? `*${host.slice(host.indexOf('.'))}` : undefined
+}
+
 /** `hasValidLabels` tells whether DNS can have a normal host. */
 export function hasValidLabels(host: string): boolean {
-  return host.split('.').every(label => LABEL.test(label))
+  return host
+    .replace(/^\*\./, '')
+    .split('.')
+    .every(label => LABEL.test(label))
 }
 
 /** `isPrivateHost` tells whether a name cannot be in the public DNS, so that no public authority certifies it. */

@@ -15,6 +15,8 @@ export interface ProxyReport {
   failure: string
   /** It follows `ProxyChoices` and the protocols of routes. A machine of an earlier release lacks this field. */
   knowsChoices?: boolean
+  /** It serves `ruledRoutes`, and compresses. */
+  knowsRules?: boolean
 }
 
 /** `Order` is the state of one host's certificate from an authority. */

@@ -1,19 +1,19 @@
-// How a route is written: `[http://]HOST[/PATH]=[h2c://|https://]SERVICE[:PORT]`.
+// How a route is written: `[http://][*.]HOST[/PATH]=[h2c://|https://]SERVICE[:PORT]`.
 
 import type { Route } from '../revision.ts'
 import { normalHost } from './hosts.ts'
 
-const FROM = /^(?:(https?):\/\/)?([^/]+)(\/[\w./:@=-]{0,500})?$/i
+const FROM = /^(?:(https?):\/\/)?(\*\.)?([^/]+)(\/[\w./:@=-]{0,500})?$/i
 const TO = /^(?:(http|https|h2c|grpc):\/\/)?([^:/]+)(?::(\d{1,5}))?$/
 
 type From = Pick<Route, 'host' | 'path' | 'isPlain'>
 
 /** `readFrom` reads the left side of a route into its normal form. It returns undefined for any other text. */
 export function readFrom(text: string): From | undefined {
-  const [, scheme = '', name = '', path = ''] = FROM.exec(text) ?? []
+  const [, scheme = '', wildcard = '', name = '', path = ''] = FROM.exec(text) ?? []
   const host = normalHost(name)
   if (host === undefined) return undefined
-  return { host, path: normalPath(path), isPlain: scheme.toLowerCase() === 'http' }
+  return { host: wildcard + host, path: normalPath(path), isPlain: scheme.toLowerCase() === 'http' }
 }
 
 /** `readTo` reads the right side of a route. It returns undefined for any other text. */
@@ -44,7 +44,9 @@ export function normalFrom(text: string): string {
 }
 
 /** `toText` writes the right side of a route. */
-export function toText({ protocol, service, target }: Route): string {
+export function toText({ protocol, service, target, redirect }: Route): string {
+  if (redirect !== undefined)
+    return `redirect to ${redirect.scheme ? `${redirect.scheme}://` : ''}${redirect.host}`
   return `${protocol === undefined ? '' : `${protocol}://`}${service}:${target}`
 }
 

@@ -3,6 +3,7 @@ import type { AppState, FleetView } from '../rollout/view.ts'
 import type { CertificateBody, IngressBody } from '../shapes.ts'
 import { lifeOf } from './pem.ts'
 import { type Deploys, type IngressView, NO_ORDER, nextTryOf, type ProxyReport } from './records.ts'
+import { isRuled } from './rules.ts'
 import {
   HTTP_PORT,
   HTTPS_PORT,
@@ -17,6 +18,8 @@ export const INSTALL_INGRESS =
   'Run sudo extensionctl install ingress on each machine, or npm run orlop -- extension install ingress'
 export const IGNORED_CHOICES =
   'it ignores --trusted-proxy, --access-log, h2c:// and https:// until that machine is updated'
+export const IGNORED_RULES =
+  'it does not serve redirects, guarded hosts and wildcards until that machine is updated'
 
 type Reported = ProxyReport & { name: string }
 
@@ -34,6 +37,7 @@ export function ingressOf(
   const proxies = reports.filter(({ isInstalled }) => isInstalled)
   const isNowhere = proxies.length === 0 && reports.length === view.machines.size
   const isChosen = needsKnownChoices([...wants.ports, ...wants.routes])
+  const hasRules = wants.routes.some(isRuled)
   return {
     ...proxyChoicesOf(app),
     troubles: [
@@ -47,7 +51,8 @@ export function ingressOf(
       ...sentences(proxies, ({ failure }) => failure, 'is out of date or down'),
       ...sentences(
         proxies,
-        ({ knowsChoices }) => (isChosen && !knowsChoices ? IGNORED_CHOICES : ''),
+        ({ knowsChoices, knowsRules }) =>
+          isChosen && !knowsChoices ? IGNORED_CHOICES : hasRules && !knowsRules ? IGNORED_RULES : '',
         'needs an update',
       ),
     ],

@@ -1,8 +1,9 @@
 // The ports, routes and certificates that apps ask of the proxies: docs/protocols/apps-ingress.md.
 
-import type { Port, ProxyChoices, Revision, Route } from '../revision.ts'
+import type { Guard, Port, ProxyChoices, Revision, Route } from '../revision.ts'
 import type { AppState } from '../rollout/view.ts'
 import type { Deploys } from './records.ts'
+import { allRoutes } from './rules.ts'
 import { placeOf } from './spelling.ts'
 
 export const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory'
@@ -40,6 +41,7 @@ export function wantsOf(apps: Iterable<AppState>): Wants {
   const ports = new Map<number, Wants['ports']>()
   const routes = new Map<string, Wants['routes'][number]>()
   const hosts: Wants['hosts'] = new Map()
+  const guards = guardsOf(present)
   for (const revision of revisions) {
     const app = byName.get(revision.app)!
     const [rival, choices] = [rivalOf(app), proxyChoicesOf(app)]
@@ -52,10 +54,14 @@ export function wantsOf(apps: Iterable<AppState>): Wants {
       if (routes.size === 0 || !isWebPort(port))
         ports.set(port.published, [...others, { ...leading(port, revision, next, rival), ...choices }])
     }
-    for (const route of revision.routes) {
-      if (routes.has(route.host + route.path)) continue
-      const next = rival?.routes.find(one => placeOf(one) === placeOf(route))
-      routes.set(route.host + route.path, { ...leading(route, revision, next, rival), ...choices })
+    for (const own of allRoutes(revision)) {
+      const guarded = guards.get(own.host)
+      // Only an older appd, which does not see the guard, lets another app have a route there.
+      if (routes.has(own.host + own.path) || (guarded !== undefined && guarded.app !== app.name)) continue
+      const next = rival && allRoutes(rival).find(one => placeOf(one) === placeOf(own))
+      const route = guarded === undefined ? own : withGuard(own, guarded.guard, next)
+      const successor = route.redirect || next?.redirect ? undefined : next
+      routes.set(route.host + route.path, { ...leading(route, revision, successor, rival), ...choices })
       if (route.isPlain) continue
       const source: Source = hosts.get(route.host) ?? sourceOf(revision, route.host)
       if ('url' in source) source.deploys = { ...source.deploys, [app.name]: app.head.last }
@@ -67,6 +73,32 @@ export function wantsOf(apps: Iterable<AppState>): Wants {
     ports: sorted(ports).flatMap(([, some]) => some.toSorted((a, b) => (a.address < b.address ? -1 : 1))),
     routes: sorted(routes).map(([, route]) => route),
     hosts: new Map(sorted(hosts)),
+  }
+}
+
+/**
+ * `guardsOf` returns the guard of each host. A host has one while any revision whose instances may run guards it, so a
+ * new guard holds from the start of a roll-out, and an old one until its end. Of two, the target's counts.
+ */
+function guardsOf(apps: readonly AppState[]): Map<string, { app: string; guard: Guard }> {
+  const guards = new Map<string, { app: string; guard: Guard }>()
+  for (const app of apps)
+    for (const revision of [
+      app.revisions.get(app.head.target),
+      app.revisions.get(app.head.good),
+      rivalOf(app),
+    ])
+      for (const { host, guard } of revision?.ruledRoutes ?? [])
+        if (guard !== undefined && !guards.has(host)) guards.set(host, { app: app.name, guard })
+  return guards
+}
+
+/** A roll-out may bring both passwords and HTTPS. They must not be asked for without it meanwhile. */
+function withGuard(route: Route, guard: Guard, next: Route | undefined): Route {
+  return {
+    ...route,
+    guard,
+    isPlain: route.isPlain && !(guard.users !== undefined && next?.isPlain === false),
   }
 }
 

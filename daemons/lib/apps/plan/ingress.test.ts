@@ -48,7 +48,7 @@ t.test('each spelling of a route is remembered in one form', async t => {
   for (const from of [
     'ü@orlop.org',
     'orlop.org:8443',
-    '*.orlop.org',
+    '*a.orlop.org',
     'ftp://orlop.org',
     'http://a..orlop.org',
   ])

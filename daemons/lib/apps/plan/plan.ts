@@ -7,6 +7,7 @@ import { publishedOf } from '../access/published.ts'
 import type { Firewalls } from '../access/reach.ts'
 import { isWithin } from '../archive/manifest.ts'
 import type { Home } from '../head.ts'
+import { rememberedChoices } from '../ingress/rules.ts'
 import { lastMounts } from '../mounted.ts'
 import { APPS_UNIT, homeUnit, instanceOf, unitName } from '../names.ts'
 import type { KnownChoices, Project, Translation } from '../project.ts'
@@ -23,6 +24,7 @@ import { changesBetween } from './changes.ts'
 import { missingChoices } from './choices.ts'
 import { planData, twinNotes } from './data.ts'
 import { differenceNotes } from './differences.ts'
+import { guardNotes } from './guards.ts'
 import { type Contents, machinesNamed, planHome, unevenPaths } from './home.ts'
 import { clashes, needsProxy, orderChanges, type Proxies, proxyRemarks } from './ingress.ts'
 import { portNotes } from './ports.ts'
@@ -91,6 +93,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
     unsent: {},
     knownChoices: ['trustedProxies', 'hasAccessLog'] as const,
     knowsFirewall: true,
+    knowsFileRoutes: true,
   }
   if (revision === undefined) return { body: { ...base, changes: [], notes, refusals, seeds: [] } }
   const touched = touchedBy(app, revision, view)
@@ -101,6 +104,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   const good = app?.revisions.get(app.head.good)
   const reminders = [
     ...portNotes(good, revision, firewalls),
+    ...guardNotes(good, revision),
     ...unusedSources(request.project, revision, made),
     ...sharing.notes,
     ...spreadNotes(app, revision, view),
@@ -112,7 +116,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
     ...orderChanges(revision, cluster.proxies),
   ]
   if (changes.length === 0) changes.push(...changesAfterFailure(app))
-  const proxy = proxyRemarks(revision, cluster.proxies)
+  const proxy = proxyRemarks(revision, cluster.proxies, good)
   const body = {
     ...base,
     ...(revision.arch && { arch: revision.arch }),
@@ -157,7 +161,7 @@ function translated(
   images: Images,
 ): Translation {
   const running = runningOf(app)
-  const old = running?.choices ?? NO_CHOICES
+  const old = rememberedChoices(running?.choices ?? NO_CHOICES)
   const choices = applyChoices({ ...old, data: old.data.filter(path => !send.includes(path)) }, changes)
   const dataKeys = lastMounts(app)
     .map(({ key }) => key)

@@ -3,6 +3,7 @@
 import { UserError } from '../../errors.ts'
 import type { Firewalls } from '../access/reach.ts'
 import type { Head } from '../head.ts'
+import { openedHosts } from '../ingress/rules.ts'
 import { lastMounts, mountsOf } from '../mounted.ts'
 import type { Revision } from '../revision.ts'
 import { headForRollback, touchesData } from '../rollout/begin.ts'
@@ -11,6 +12,7 @@ import type { AppState, FleetView } from '../rollout/view.ts'
 import type { Change, RevisionBody, RollbackBody, RollbackPlan } from '../shapes.ts'
 import { rootNotes } from '../translate/root.ts'
 import { changesBetween } from './changes.ts'
+import { guardNotes } from './guards.ts'
 import { clashes } from './ingress.ts'
 import { portNotes } from './ports.ts'
 
@@ -31,6 +33,12 @@ export function planRollback(
   // Another app may have taken a port or route since, and would lose it to an app whose name comes first.
   const [clash] = isReturn ? [] : clashes(target, apps)
   if (clash !== undefined) throw new UserError(`revision ${target.number} cannot run again: ${clash}`)
+  const [opened] = isReturn ? [] : openedHosts(left, target)
+  if (opened !== undefined)
+    throw new UserError(
+      `revision ${target.number} would serve ${opened} without its guard`,
+      'deploy the Compose file of that revision with the x-routes of today',
+    )
   const plan = {
     app: app.name,
     revision: target.number,
@@ -42,6 +50,7 @@ export function planRollback(
     notes: [
       ...rootNotes(target),
       ...portNotes(left, target, firewalls),
+      ...guardNotes(left, target),
       ...(touchesData(app, isReturn ? (left ?? target) : target, head)
         ? [`data is not rolled back; fleetctl restore ${app.name} does that`]
         : []),

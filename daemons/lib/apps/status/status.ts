@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type Firewalls, firewallNotes, portBodies } from '../access/reach.ts'
 import type { IngressView } from '../ingress/records.ts'
+import { withoutSecrets } from '../ingress/rules.ts'
 import { ingressOf } from '../ingress/status.ts'
 import { exitText } from '../reports.ts'
 import type { Revision, Service } from '../revision.ts'
@@ -73,6 +74,7 @@ export function statusOf(
     ports: revision?.ports ?? [],
     ...(revision && firewalls && accessOf(revision, firewalls)),
     routes: revision?.routes ?? [],
+    ...(revision?.ruledRoutes && { ruledRoutes: revision.ruledRoutes.map(withoutSecrets) }),
     ...(ingress && { ingress }),
   }
   return {

@@ -1,5 +1,6 @@
 import { NO_POLICY } from '../../firewall/policy.ts'
 import { portBodies, portLine } from '../access/reach.ts'
+import { allRoutes, withoutSecrets } from '../ingress/rules.ts'
 import { containerName, homeUnit, unitName } from '../names.ts'
 import type { Translation } from '../project.ts'
 import type { Port, Route } from '../revision.ts'
@@ -37,7 +38,7 @@ export function printOf(
   const printed: Printed = { units: {}, containers: {}, ports: revision?.ports ?? [], notes, refusals }
   if (revision === undefined) return printed
   printed.published = portBodies(revision, { own: { ...NO_POLICY, guarded } })
-  printed.routes = revision.routes
+  printed.routes = allRoutes(revision).map(withoutSecrets)
   printed.root = revision.services
     .filter(one => rootReasons(one, revision).length > 0)
     .map(({ name }) => name)

@@ -1,56 +1,105 @@
 import { nearest } from '../../text/nearest.ts'
-import { hasValidLabels, isExampleHost, isPrivateHost } from '../ingress/hosts.ts'
+import { hasValidLabels, isExampleHost, isPrivateHost, isWildcardHost } from '../ingress/hosts.ts'
 import { lacksIssuer } from '../ingress/pem.ts'
+import { allRoutes } from '../ingress/rules.ts'
 import { placeOf, readFrom, readTo } from '../ingress/spelling.ts'
 import { LETS_ENCRYPT, sourceOf } from '../ingress/wants.ts'
 import type { Choices, Route } from '../revision.ts'
 import type { Context, Draft } from './draft.ts'
+import type { RouteEntry } from './route-entries.ts'
+import { withRules } from './route-rules.ts'
 
 const PORT_MAX = 65_535
+const TWICE = { why: 'another route has this host and path', wayOut: 'Change it' }
 
 interface Problem {
   why: string
   wayOut: string
 }
 
-/** `routesOf` checks the chosen routes against the services. */
-export function routesOf(context: Context, drafts: ReadonlyMap<string, Draft>): Route[] {
-  const { input, report } = context
-  const { choices, running } = input
-  const routes = new Map<string, Route>()
-  for (const [from, to] of Object.entries(choices.routes).sort(([a], [b]) => (a < b ? -1 : 1))) {
-    const refuse = ({ why, wayOut }: Problem): void =>
-      report.refuse(`--route ${from}`, why, `${wayOut}, or remove the route with --route ${from}=`)
-    // A route that runs must not hold up the deploy of another change.
-    const object = (problem: Problem | undefined, isRunning: boolean): void => {
-      if (problem === undefined) return
-      if (isRunning) report.note(`--route ${from}: ${problem.why}. ${problem.wayOut}`)
-      else refuse(problem)
-    }
-    const route = routeOf(from, to, drafts)
-    if ('why' in route) refuse(route)
-    else if (routes.has(placeOf(route)))
-      refuse({ why: 'another route has this host and path', wayOut: 'Change it' })
-    else {
-      routes.set(placeOf(route), route)
-      const was = running?.routes.find(one => placeOf(one) === placeOf(route))
-      object(hostProblem(route, choices), was !== undefined && !!hostProblem(was, running!.choices))
-      object(
-        portProblem(route, drafts.get(route.service)!),
-        was?.service === route.service && was.target === route.target,
-      )
-    }
-  }
-  const hasPorts = drafts.values().some(draft => draft.ports.length > 0)
-  review(context, [...routes.values()], hasPorts)
-  return [...routes.values()]
+/** `Wanted` is a route that a flag or an entry asks for. Each side knows where the user has written it. */
+interface Wanted extends Omit<RouteEntry, 'place'> {
+  complain(side: 'from' | 'to', problem: Problem, isRunning?: boolean): void
 }
 
-function routeOf(left: string, right: string, drafts: ReadonlyMap<string, Draft>): Route | Problem {
-  const from = readFrom(left)
-  if (from === undefined) return { why: 'it is not a host with a path', wayOut: 'Write [http://]HOST[/PATH]' }
-  if (!from.isPlain && /^[\d.]+$/.test(from.host))
+/** `routesOf` checks the routes of the flags and of the file against the services. */
+export function routesOf(
+  context: Context,
+  drafts: ReadonlyMap<string, Draft>,
+  entries: readonly RouteEntry[] = [],
+): Route[] {
+  const { choices, running } = context.input
+  const bare: Route[] = []
+  for (const wanted of wantedOf(context, entries)) {
+    const { from, to, redirect, isCompressed, complain } = wanted
+    const way =
+      to === undefined ? { service: '', target: 0, ...(redirect && { redirect }) } : wayOf(to, drafts)
+    const problem = fromProblem(from, choices)
+    if (problem !== undefined) complain('from', problem)
+    else if ('why' in way) complain('to', way)
+    else {
+      const route = { ...from, ...way, ...(isCompressed && { isCompressed }) }
+      bare.push(route)
+      // A route that runs must not hold up the deploy of another change.
+      const was = running && allRoutes(running).find(one => placeOf(one) === placeOf(route))
+      const ofHost = hostProblem(route, choices)
+      if (ofHost) complain('from', ofHost, was !== undefined && !!hostProblem(was, running!.choices))
+      const ofPort = redirect ? undefined : portProblem(route, drafts.get(route.service)!)
+      if (ofPort) complain('to', ofPort, was?.service === route.service && was.target === route.target)
+    }
+  }
+  const routes = withRules(context, entries, bare)
+  const hasPorts = drafts.values().some(draft => draft.ports.length > 0)
+  review(context, routes, hasPorts)
+  return routes
+}
+
+/** A flag overrules the `to` of the entry with its host and path, and nothing else. */
+function wantedOf({ input: { choices }, report }: Context, entries: readonly RouteEntry[]): Wanted[] {
+  const say = (place: string, { why, wayOut }: Problem, isRunning = false, undo = ''): void =>
+    isRunning ? report.note(`${place}: ${why}. ${wayOut}`) : report.refuse(place, why, wayOut + undo)
+  const inFile = new Map<string, Wanted>()
+  for (const { place, ...entry } of entries) {
+    const complain: Wanted['complain'] = (side, ...rest) => say(`${place}, ${side}`, ...rest)
+    if (inFile.has(placeOf(entry.from))) complain('from', TWICE)
+    else inFile.set(placeOf(entry.from), { ...entry, complain })
+  }
+  const flagged = new Map<string, Wanted>()
+  for (const [left, to] of Object.entries(choices.routes).sort(([a], [b]) => (a < b ? -1 : 1))) {
+    const ofFlag = (problem: Problem, isRunning = false): void =>
+      say(`--route ${left}`, problem, isRunning, `, or remove the route with --route ${left}=`)
+    const from = readFrom(left)
+    const entry = from && inFile.get(placeOf(from))
+    if (from === undefined)
+      ofFlag({ why: 'it is not a host with a path', wayOut: 'Write [http://]HOST[/PATH]' })
+    else if (flagged.has(placeOf(from))) ofFlag(TWICE)
+    else if (entry?.redirect) ofFlag({ why: 'x-routes redirects this route', wayOut: 'Take that entry out' })
+    else {
+      if (entry !== undefined)
+        report.note(`--route ${left}=${to} is remembered, and overrules x-routes. --route ${left}= ends that`)
+      const complain: Wanted['complain'] = (side, ...rest) =>
+        side === 'from' && entry ? entry.complain(side, ...rest) : ofFlag(...rest)
+      flagged.set(placeOf(from), { from, ...entry, to, complain })
+    }
+  }
+  return [...new Map([...inFile, ...flagged]).values()]
+}
+
+function fromProblem(from: RouteEntry['from'], choices: Choices): Problem | undefined {
+  if (from.isPlain) return undefined
+  if (/^[\d.]+$/.test(from.host))
     return { why: 'HTTPS needs a name', wayOut: `Write http://${placeOf(from)}` }
+  if (!isWildcardHost(from.host) || 'pem' in sourceOf({ choices }, from.host)) return undefined
+  return {
+    why: 'the cluster orders no certificate for a wildcard',
+    wayOut: `Give yours by --certificate '${from.host}=FILE'`,
+  }
+}
+
+function wayOf(
+  right: string,
+  drafts: ReadonlyMap<string, Draft>,
+): Pick<Route, 'service' | 'target' | 'protocol'> | Problem {
   const { port, ...to } = readTo(right) ?? { service: '' }
   const draft = drafts.get(to.service)
   if (draft === undefined) {
@@ -63,7 +112,7 @@ function routeOf(left: string, right: string, drafts: ReadonlyMap<string, Draft>
   const [target = 0, other] = port === undefined ? new Set(draft.tcpTargets) : [port]
   if (other !== undefined || target < 1 || target > PORT_MAX)
     return { why: 'its port is not known', wayOut: `Write ${to.service}:PORT` }
-  return { ...from, ...to, target }
+  return { ...to, target }
 }
 
 function hostProblem(route: Route, choices: Choices): Problem | undefined {
@@ -122,7 +171,7 @@ function review({ input: { choices }, report }: Context, routes: readonly Route[
     if (asksLetsEncrypt(route, choices) && isExampleHost(route.host))
       report.note(`${route.host} is a name for examples, and gets no certificate. Use a name of your own`)
   const { trustedProxies = [] } = choices
-  if (trustedProxies.length > 0 && Object.keys(choices.routes).length === 0 && !hasPorts)
+  if (trustedProxies.length > 0 && Object.keys(choices.routes).length + routes.length === 0 && !hasPorts)
     report.note('--trusted-proxy has no effect: it concerns routes and published ports, and the app has none')
   for (const network of trustedProxies.filter(one => one.endsWith('/0')))
     report.note(

@@ -1,5 +1,6 @@
 import { DEFAULT_ARCH } from '../../architecture.ts'
 import { ARCH_KEY } from '../../fleet/architecture.ts'
+import { storedRoutes } from '../ingress/rules.ts'
 import { isAppName, isServiceName, NAME_BYTES_MAX, SERVICE_BYTES_MAX } from '../names.ts'
 import type { TranslateInput, Translation } from '../project.ts'
 import { keyOf, type Revision } from '../revision.ts'
@@ -15,6 +16,7 @@ import { cleanPath, isMachinePath, isWithin } from './paths.ts'
 import { portsOf, routesOf } from './ports.ts'
 import { Report } from './report.ts'
 import { rootNotes } from './root.ts'
+import { readRouteEntries } from './route-entries.ts'
 import { addMountPoints, checkSentSize } from './sent.ts'
 import { settleSeparation } from './separation.ts'
 import { serviceOf, settleTies } from './service.ts'
@@ -64,7 +66,8 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   // Names can send the whole app home, so they are settled before any unit is written.
   const networks = [...drafts.values()].map(settleNames)
   settleSeparation(context, [...drafts.values()])
-  const routes = routesOf(context, drafts)
+  const entries = readRouteEntries(file, app)
+  const routes = routesOf(context, drafts, entries)
   const ports = portsOf(context, drafts, routes)
   settleTies([...drafts.values()])
   const names = [...drafts.keys()]
@@ -86,11 +89,10 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
     app,
     number,
     ...(arch !== DEFAULT_ARCH && { arch }),
-    choices,
     services,
     data,
     ports,
-    routes,
+    ...storedRoutes(routes, choices, entries.length > 0),
     ...home,
     ...(named.length > 0 && { networkNames: named }),
     ...(internal.length > 0 && { internalNetworks: internal }),
