@@ -135,11 +135,13 @@ async function outcomeOf(
 
 /** `unchanged` keeps a service's reference if the new one is only another name for it, so that nothing restarts. */
 function unchanged(service: string, facts: ImageFacts, running: Revision | undefined): ImageFacts {
-  const old = running?.services.find(({ name }) => name === service)?.image.reference
+  const { reference: old, name, fileName } = running?.services.find(one => one.name === service)?.image ?? {}
   const contentOf = (reference: string): string => sentParts(reference)?.id ?? normalName(reference)
+  // A redeploy to another tag of the same bytes changes the name, and leaves the reference.
+  const tagOf = (reference: string): string => parseReference(fileName === undefined ? reference : name!).tag
   const isAlias = (reference: string): boolean =>
     contentOf(reference) === contentOf(facts.reference) &&
-    (isSent(facts) || parseReference(reference).tag === parseReference(facts.reference).tag)
+    (isSent(facts) || tagOf(reference) === parseReference(facts.reference).tag)
   return old !== undefined && isAlias(old) ? { ...facts, reference: old } : facts
 }
 

@@ -4,7 +4,8 @@ import { isAppName } from '#lib/apps/names.ts'
 import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
 import { type Cluster, outline, type Plan, planOf, runningOf } from '#lib/apps/plan/plan.ts'
-import { type ImageFacts, keyOf } from '#lib/apps/revision.ts'
+import { applyTags } from '#lib/apps/plan/tags.ts'
+import { type ImageFacts, keyOf, type Revision } from '#lib/apps/revision.ts'
 import { headForDeploy, touchesData } from '#lib/apps/rollout/begin.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import type { DeployBody, PlanBody } from '#lib/apps/shapes.ts'
@@ -56,11 +57,6 @@ export function readDeploy(name: string, value: unknown): DeployBody {
     send,
     emptyData,
   } = (value ?? {}) as Partial<DeployBody>
-  const isFacts = (facts: ImageFacts | null): boolean =>
-    typeof facts?.reference === 'string' &&
-    Number.isFinite(facts.startPeriodMs) &&
-    Array.isArray(facts.volumes) &&
-    facts.volumes.every(path => typeof path === 'string')
   const isTexts = (list: unknown = []): boolean =>
     Array.isArray(list) && list.every(item => typeof item === 'string')
   const fields = {
@@ -79,6 +75,16 @@ export function readDeploy(name: string, value: unknown): DeployBody {
   return value as DeployBody
 }
 
+/** `isFacts` checks the facts of an image that a request brings. */
+export function isFacts(facts: ImageFacts | null): boolean {
+  return (
+    typeof facts?.reference === 'string' &&
+    Number.isFinite(facts.startPeriodMs) &&
+    Array.isArray(facts.volumes) &&
+    facts.volumes.every(path => typeof path === 'string')
+  )
+}
+
 /** `plan` says what a deploy would do. It pulls each image whose digest is not known, or is to be looked up again. */
 export async function plan(request: DeployBody, planning: Planning): Promise<PlanBody> {
   const before = await clusterOf(request, planning)
@@ -90,7 +96,11 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   // An app that changes its architecture keeps none of its images.
   const kept = (running?.arch ?? DEFAULT_ARCH) === arch ? running : undefined
   const sources = { ...planning, pull: (name: string) => planning.pull(name, arch) }
-  const { images, unsent, wanted, ...said } = await planImages(request, kept, sources)
+  const { project, fileNames, reminders: tags } = applyTags(request.project, request.choices.tags, running)
+  const { images, unsent, wanted, ...said } = await planImages({ ...request, project }, kept, sources)
+  // The client knows only the file's image, and would send that in place of a tag that its registry lacks.
+  for (const service of fileNames.keys()) for (const asked of [unsent, wanted]) delete asked[service]
+  said.reminders.push(...tags)
   const firewalls = hasPorts ? await planning.firewalls?.() : undefined
   const cluster = { ...(await clusterOf(request, planning)), proxies, firewalls }
   const body = await planWithHolders(request, cluster, images, planning)
@@ -153,11 +163,22 @@ export async function deploy(request: DeployBody, planning: Planning): Promise<A
     home,
     seed: seed && { ...seed, isRestore: start === 'restore' },
   })
-  const isGuarded = !request.skipsBackup && touchesData(cluster.app, revision, head)
-  if (isGuarded && planning.backups?.isOn(project.name)) head.needsPoint = true
+  return await beginRollout(cluster.app, revision, head, request, planning)
+}
+
+/** `beginRollout` writes a revision and its head, which asks for a point first if data may change. @throws HeadChanged */
+export async function beginRollout(
+  app: AppState | undefined,
+  revision: Revision,
+  head: Head,
+  request: Pick<DeployBody, 'by' | 'skipsBackup'>,
+  planning: Planning,
+): Promise<AppState> {
+  const isGuarded = !request.skipsBackup && touchesData(app, revision, head)
+  if (isGuarded && planning.backups?.isOn(revision.app)) head.needsPoint = true
   const by = printable(String(request.by ?? '').slice(0, BY_CHARACTERS_MAX))
   const deployed = planning.now && { at: planning.now(), by }
-  return await planning.store.write(project.name, cluster.app, head, {
+  return await planning.store.write(revision.app, app, head, {
     ...revision,
     ...(deployed && { deployed }),
   })

@@ -43,7 +43,11 @@ function hex(char: string, digits: number): string {
 }
 
 /** `planLines` shows the changes of a deploy. */
-export function planLines({ app, revision, changes }: PlanBody): string[] {
+export function planLines({
+  app,
+  revision,
+  changes,
+}: Pick<PlanBody, 'app' | 'revision' | 'changes'>): string[] {
   return [`${app}, revision ${revision}`, ...changeLines(changes)]
 }
 

@@ -55,6 +55,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
       list(['profile'], 'NAME', 'a profile of Compose'),
       list(['env-file'], 'FILE', 'variables for Compose, in place of .env'),
       list(['scale'], 'SERVICE=N', 'instances of a service; remembered until SERVICE='),
+      list(['tag'], 'SERVICE=TAG', "a tag or @digest in place of the file's; remembered until SERVICE="),
       list(['data'], 'PATH', 'a mounted path that is data and starts as a copy; remembered'),
       list(['empty-data'], 'PATH', 'a mounted path that becomes data without its content here'),
       list(['send'], 'PATH', 'a mounted path that was data, and is sent read-only from now on'),
@@ -74,6 +75,23 @@ fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`
       flag('dry-run', 'stop after the plan, for which no image is pulled or built'),
       flag('print', 'print the units of revision 1, and ask no cluster'),
       flag('json', 'with --print: print JSON, with the requests to Docker and their secrets'),
+      YES,
+      NO_BLOCK,
+    ],
+  },
+  {
+    name: 'redeploy',
+    effect: 'changes',
+    summary: 'Give an app new images, without its Compose file',
+    usage: 'APP [SERVICE=TAG...]',
+    description: `Shows a plan, asks, and rolls out as deploy does. Only services whose image changes restart, after their jobs.
+Services with one image change together. Later deploys keep the tag, until deploy --tag SERVICE= or another image in the file.
+
+fleetctl redeploy shop                  # resolves all tags again
+fleetctl redeploy shop web=sha-4f2a     # another tag of the same repository, or @sha256:DIGEST`,
+    flags: [
+      flag('no-backup', 'make no point of the data first'),
+      flag('dry-run', 'stop after the plan, for which no image is pulled'),
       YES,
       NO_BLOCK,
     ],

@@ -37,11 +37,13 @@ export interface ChoiceChanges extends ProxyChoices {
   acme?: string
   /** By host, the text of the file. */
   certificates?: Record<string, string>
+  /** By service, as in `RedeployBody`. The revision's images remember them. */
+  tags?: Record<string, string>
 }
 
 /** `KnownChoices` is the part of a plan by which a client sees that an `appd` has not ignored a newer flag. */
 export interface KnownChoices {
-  knownChoices?: readonly (keyof ProxyChoices)[]
+  knownChoices?: readonly (keyof ProxyChoices | 'tags')[]
   /** It has read the file's x-routes. */
   knowsFileRoutes?: boolean
 }

@@ -18,7 +18,7 @@ import type { AppBody, Change } from './shapes.ts'
 const WORDS_MAX = 100
 const QUOTED_LENGTH_MAX = 80
 /** Docker's grammar of a tag, of a digest, or of both. None has a `/` or a `:` that could name another repository. */
-const TAG = /^(?!$)(\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?$/
+const TAG = /^(\w[\w.-]{0,127})?(@sha256:[0-9a-f]{64})?$/
 /** appd's own tags, by which it removes images (docs/protocols/apps.md, "Pulled images"). */
 const MARK = /^orlop-[0-9a-f]{12}(@|$)/
 
@@ -71,11 +71,11 @@ export interface RedeployPlan {
 
 /**
  * `readTagWords` reads `SERVICE=TAG`, `SERVICE=@sha256:DIGEST` and `SERVICE=TAG@sha256:DIGEST`, and returns what follows
- * each `=` by service. An empty tag is refused: in a script it is a variable that was not set.
+ * each `=` by service. An empty tag needs `mayEnd`: in a script it is a variable that was not set.
  *
  * @throws UserError, in one printable line
  */
-export function readTagWords(words: readonly string[]): Record<string, string> {
+export function readTagWords(words: readonly string[], { mayEnd = false } = {}): Record<string, string> {
   if (words.length > WORDS_MAX) throw new UserError(`more than ${WORDS_MAX} services are named`)
   const tags = new Map<string, string>()
   for (const word of words) {
@@ -84,7 +84,8 @@ export function readTagWords(words: readonly string[]): Record<string, string> {
     const quoted = JSON.stringify(printable(word.slice(0, QUOTED_LENGTH_MAX)))
     if (at < 0 || !isServiceName(service))
       throw new UserError(`${quoted} names no service and tag`, 'write SERVICE=TAG or SERVICE=@sha256:DIGEST')
-    if (!TAG.test(tag) || MARK.test(tag)) throw new UserError(`${quoted} has no valid tag`, adviceFor(tag))
+    const isValid = tag === '' ? mayEnd : TAG.test(tag) && !MARK.test(tag)
+    if (!isValid) throw new UserError(`${quoted} has no valid tag`, adviceFor(tag))
     if ((tags.get(service) ?? tag) !== tag) throw new UserError(`${service} is given two tags`, 'give it one')
     tags.set(service, tag)
   }

@@ -107,6 +107,8 @@ export interface Service {
 export interface Image {
   /** The name in the Compose file; `''` for a service that only has `build`. */
   name: string
+  /** Set if `name` has the tag of a redeploy or of `--tag`. It is then the file's, and the tag lasts as long as that. */
+  fileName?: string
   /** The name that Docker is given: with its digest, or `localhost/APP/SERVICE:ID` if it is sent. */
   reference: string
   isSent: boolean
@@ -122,6 +124,8 @@ export interface ImageFacts {
   volumes: string[]
   hasHealthCheck: boolean
   startPeriodMs: number
+  /** The names of its labels that begin with `orlop.`. Absent for a sent image, and from an older release. */
+  orlopLabels?: string[]
 }
 
 /** A file or folder of the client, which is mounted read-only. */

@@ -15,6 +15,7 @@ import type { Deployed, ImageFacts, Port, Route } from './revision.ts'
  *   POST   /v1/apps/APP/plan              DeployBody, lines to PlanBody
  *   POST   /v1/apps/APP/dry-run           the same, but it pulls nothing and asks for no build
  *   POST   /v1/apps/APP/deploy            DeployBody with `index`, lines to AppBody; 409 if the head has changed
+ *   POST   /v1/apps/APP/redeploy          see redeploy.ts
  *   POST   /v1/apps/APP/rollback          RollbackBody, AppBody
  *   POST   /v1/apps/APP/rollback-plan     RollbackBody, RollbackPlan
  *   POST   /v1/apps/APP/planned-rollback  RollbackBody with `plan`, AppBody; 409 if the plan would now be another

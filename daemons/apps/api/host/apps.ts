@@ -34,6 +34,7 @@ import type { Mesh } from '../../units/host/mesh.ts'
 import type { Backups } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { dryRun } from '../dry-run.ts'
+import { readRedeploy, redeploy } from '../redeploy.ts'
 import { Refusal } from '../refusal.ts'
 import { open } from './call.ts'
 import type { Exchange } from './exchange.ts'
@@ -95,6 +96,14 @@ export function appRoutes(parts: Parts): Route[] {
       await exchange.lines(async progress => {
         const view = await fleet.look()
         return describe(parts, await deploy(request, planning(name, progress, exchange.signal)), view)
+      })
+    }),
+    route('POST', '/v1/apps/*/redeploy', async (exchange, name) => {
+      const request = readRedeploy(await exchange.json())
+      await exchange.lines(async progress => {
+        const view = await fleet.look()
+        const end = await redeploy(name, request, planning(name, progress, exchange.signal))
+        return end.kind === 'begun' ? { ...end, app: describe(parts, end.app, view) } : end
       })
     }),
     route('POST', '/v1/apps/*/rollback', async (exchange, name) => {

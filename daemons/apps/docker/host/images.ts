@@ -75,6 +75,7 @@ export class Images {
     this.#lift(normalName(reference))
     const facts: PulledFacts = {
       ...factsOf(reference, details, OWN_ARCH),
+      orlopLabels: Object.keys(details.Config?.Labels ?? {}).filter(label => /^orlop\./i.test(label)),
       pulledAt: Date.now(),
       bytes: details.Size ?? 0,
     }

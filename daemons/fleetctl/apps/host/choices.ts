@@ -5,6 +5,7 @@ import { PEM_BYTES_MAX, readCertificate } from '#lib/apps/ingress/pem.ts'
 import { routeKey } from '#lib/apps/ingress/spelling.ts'
 import { readTrustedProxies } from '#lib/apps/ingress/trusted.ts'
 import type { ChoiceChanges, KnownChoices, Project } from '#lib/apps/project.ts'
+import { readTagWords } from '#lib/apps/redeploy.ts'
 import type { PlanBody } from '#lib/apps/shapes.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
@@ -31,9 +32,19 @@ export async function readChoices({ flags }: Context): Promise<ChoiceChanges> {
     ...(certificates.size > 0 && { certificates: Object.fromEntries(certificates) }),
     ...(flags.given('trusted-proxy') && { trustedProxies: readTrustedProxies(networks) }),
     ...(flags.given('access-log') && { hasAccessLog: flags.on('access-log') }),
+    ...(flags.given('tag') && { tags: readTags(flags.all('tag'), { mayEnd: true }) }),
     routes: pairs('route', 'HOST=SERVICE'),
     scale: pairs('scale', 'SERVICE=N'),
     data: flags.all('data').map(path => (path === '' ? '' : resolve(path))),
+  }
+}
+
+/** `readTags` reads `SERVICE=TAG` words. With `mayEnd`, `SERVICE=` passes too. @throws Failure */
+export function readTags(words: readonly string[], { mayEnd = false } = {}): Record<string, string> {
+  try {
+    return readTagWords(words, { mayEnd })
+  } catch (error) {
+    throw new Failure(describeFailure(error)!, 2)
   }
 }
 
@@ -42,6 +53,7 @@ export function requireKnownChoices(choices: ChoiceChanges, plan: PlanBody & Kno
   const flags = [
     ['trustedProxies', '--trusted-proxy'],
     ['hasAccessLog', '--access-log'],
+    ['tags', '--tag'],
   ] as const
   for (const [name, flag] of flags)
     if (name in choices && !plan.knownChoices?.includes(name))

@@ -1,9 +1,9 @@
 import { createReadStream } from 'node:fs'
-import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { packSeeds } from '#lib/apps/archive/host/pack.ts'
 import { readManifest } from '#lib/apps/archive/read.ts'
 import type { Seed } from '#lib/apps/head.ts'
+import { applyTags } from '#lib/apps/plan/tags.ts'
 import type { ChoiceChanges, Project } from '#lib/apps/project.ts'
 import type { AppBody, DeployBody, PlanBody, UploadBody } from '#lib/apps/shapes.ts'
 import { applyChoices, NO_CHOICES } from '#lib/apps/translate/choices.ts'
@@ -17,7 +17,7 @@ import { jsonText, linesText, OLDER_APPD, planLines } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
 import { readChoices, requireKnownChoices, requireKnownRoutes } from './choices.ts'
 import { askDryRun } from './dry-run.ts'
-import { begin, confirm, follow, requireTerminal, whenAvailable } from './follow.ts'
+import { authorOf, begin, confirm, follow, requireTerminal, whenAvailable } from './follow.ts'
 import { type Gathered, OwnImages } from './images.ts'
 import { readProject } from './project.ts'
 
@@ -81,7 +81,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
   await own.send(appd, plan.images)
   const seed = await upload(plan, context, appd)
   const { index, images } = plan
-  const by = `${io.env.SUDO_USER || io.env.USER || io.env.LOGNAME || 'unknown'}@${hostname()}`
+  const by = authorOf(io)
   const send = () => appd.lines<AppBody>(`${appPath(plan.app)}/deploy`, { ...body, index, images, seed, by })
   return await follow(appd, await begin(plan.app, send, io), context)
 }
@@ -141,7 +141,19 @@ function pathFlags(flags: Context['flags']): Pick<DeployBody, 'send' | 'emptyDat
 
 function print(project: Project, changes: ChoiceChanges, { flags, io }: Context): number {
   const choices = applyChoices(NO_CHOICES, changes)
-  const input = { project, choices, number: 1, dataPaths: [], images: {}, ...pathFlags(flags) }
+  const tagged = applyTags(project, changes.tags)
+  if (tagged.refusals.length > 0) {
+    io.err(linesText(tagged.refusals))
+    return 1
+  }
+  const input = {
+    project: tagged.project,
+    choices,
+    number: 1,
+    dataPaths: [],
+    images: {},
+    ...pathFlags(flags),
+  }
   const printed = printOf(translate(input), DEFAULT_SETTINGS.ports)
   io.out(flags.on('json') ? jsonText(printed) : unitsText(printed))
   const notes = [...printed.notes, ...portLines(printed)]

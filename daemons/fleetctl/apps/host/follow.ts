@@ -1,3 +1,4 @@
+import { hostname } from 'node:os'
 import { createInterface } from 'node:readline/promises'
 import type { AppBody } from '#lib/apps/shapes.ts'
 import type { Context } from '../../command.ts'
@@ -15,6 +16,11 @@ const RETRY_MS = 2_000
 /** `requireTerminal` refuses a command that would have to ask, before it does any work. */
 export function requireTerminal({ flags, io }: Context): void {
   if (!flags.on('yes') && !io.isTerminal) throw new Failure('there is no terminal to ask on; add --yes', 2)
+}
+
+/** `authorOf` names the person for an app's history. */
+export function authorOf({ env }: Io): string {
+  return `${env.SUDO_USER || env.USER || env.LOGNAME || 'unknown'}@${hostname()}`
 }
 
 /** `confirm` asks, unless `--yes` is given. @throws Failure after a no */

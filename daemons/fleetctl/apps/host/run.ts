@@ -18,6 +18,7 @@ type Run = (context: Context, appd: Appd) => Promise<number>
 
 const RUNS: Readonly<Record<string, Run>> = {
   deploy: async (context, appd) => (await import('./deploy.ts')).deploy(context, appd),
+  redeploy: async (context, appd) => (await import('./redeploy.ts')).redeploy(context, appd),
   apps,
   rollback,
   undeploy,

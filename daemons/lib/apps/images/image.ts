@@ -23,6 +23,7 @@ export interface ImageConfig {
   Config: {
     Volumes?: Record<string, unknown> | null
     User?: string
+    Labels?: Record<string, string> | null
     Healthcheck?: HealthCheck | null
   } | null
 }

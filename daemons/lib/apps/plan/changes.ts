@@ -76,6 +76,7 @@ function imageText({ name, isSent }: Service['image']): string {
 function changed(was: Service, now: Service, isTouched: boolean): string {
   const isNew = was.since !== now.since
   const parts = isNew ? differences(was, now) : []
+  parts.push(...tagChanges(was.image, now.image, isNew))
   if (was.count !== now.count)
     parts.push(`${now.count} ${now.count === 1 ? 'instance' : 'instances'}, not ${was.count}`)
   if (isTouched && parts.length === 0) parts.push(now.kind === 'job' ? 'runs again' : 'is not ready')
@@ -84,6 +85,13 @@ function changed(was: Service, now: Service, isTouched: boolean): string {
   const stopsFirst = now.stopsFirst || was.stopsFirst
   if (isNew && stopsFirst !== '' && now.kind !== 'job') parts.push(`stops first: ${stopsFirst}`)
   return parts.join('; ')
+}
+
+function tagChanges(was: Service['image'], now: Service['image'], isNew: boolean): string[] {
+  if (was.fileName === undefined && now.fileName === undefined) return []
+  const renamed = !isNew && was.name !== now.name ? [`image: ${now.name}, which is the same`] : []
+  if (was.fileName === now.fileName) return renamed
+  return [...renamed, now.fileName === undefined ? 'its remembered tag ends' : 'the tag is remembered']
 }
 
 function differences(was: Service, now: Service): string[] {

@@ -30,6 +30,7 @@ import { clashes, needsProxy, orderChanges, type Proxies, proxyRemarks } from '.
 import { portNotes } from './ports.ts'
 import { planSharing } from './sharing.ts'
 import { spreadNotes, spreadServices } from './spread.ts'
+import { applyTags, withFileNames } from './tags.ts'
 
 /** `Cluster` is all that a plan must know besides the request. */
 export interface Cluster {
@@ -91,7 +92,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
     index: app?.index ?? 0,
     images,
     unsent: {},
-    knownChoices: ['trustedProxies', 'hasAccessLog'] as const,
+    knownChoices: ['trustedProxies', 'hasAccessLog', 'tags'] as const,
     knowsFirewall: true,
     knowsFileRoutes: true,
   }
@@ -179,9 +180,16 @@ function translated(
     emptyData,
     policy,
   }
-  const translation = translate({ project, choices, ...known, ...(running && { running }), images })
+  const tagged = applyTags(project, changes.tags, running)
+  const input = { project: tagged.project, choices, ...known, ...(running && { running }), images }
+  const translation = translate(input)
+  if (translation.revision) translation.revision = withFileNames(translation.revision, tagged)
   const busy = busyReason(app)
-  const refusals = [...(busy === undefined ? [] : [busy]), ...missingChoices(old, changes)]
+  const refusals = [
+    ...(busy === undefined ? [] : [busy]),
+    ...missingChoices(old, changes),
+    ...tagged.refusals,
+  ]
   const { revision, notes } = translation
   const visitors = revision && policy?.closed ? visitorNotes(revision, running, others) : []
   return { ...translation, notes: [...notes, ...visitors], refusals: [...refusals, ...translation.refusals] }

@@ -39,6 +39,11 @@ export function unitTextOf(draft: Draft, image: string, isAtHome: boolean, names
   })
 }
 
+/** `withImageLine` returns the text that `unitTextOf` gives for another image. No other line begins with `Image=`. */
+export function withImageLine(unit: string, image: string): string {
+  return unit.replace(/^Image=.*$/m, () => cut(`Image=${wordOf(image)}`))
+}
+
 function serviceLines({ isJob, graceSeconds, restart }: Draft): string[] {
   const start = ['ExecStartPre=/usr/bin/appctl create %n', `${LIGHT_ATTACH} start --attach %p.%i`]
   const end = [
