@@ -14,6 +14,7 @@ const RESTART_MS = 400
  * `AppSystemd` runs the units of apps as their text says: it asks appd to create the container, starts it, and waits
  * until it is ready. A container whose variable `CRASH` is set prints its environment and ends with 1; one with `HANG`
  * never gets healthy; a job ends with 0, and so does one with `ONCE`. A container that ends later is started again.
+ * The variables of its image count too.
  */
 export class AppSystemd extends FakeSystemd {
   readonly #root: string
@@ -97,7 +98,8 @@ export class AppSystemd extends FakeSystemd {
     signal.throwIfAborted()
     this.#docker.start(container)
     const { request, State } = this.#docker.containers.get(container)!
-    const variables = (request.Env ?? []) as string[]
+    const image = this.#docker.store.find(String(request.Image))?.Config as { Env?: string[] } | undefined
+    const variables = [...(image?.Env ?? []), ...((request.Env ?? []) as string[])]
     const has = (variable: string): boolean => variables.some(pair => pair.startsWith(`${variable}=`))
     const isJob = /^Type=oneshot$/m.test(this.files.get(name) ?? '')
     if (has('CRASH')) {
