@@ -32,7 +32,13 @@ t.test('callers share one pull, and get the digest of the pulled repository', as
   const { reference, pulledAt, ...facts } = await stays
   t.match(reference, /^localhost:5000\/db:17@sha256:[0-9a-f]{64}$/)
   t.ok(pulledAt <= Date.now())
-  t.strictSame(facts, { volumes: ['/a', '/b'], hasHealthCheck: true, startPeriodMs: 2000, bytes: 1000 })
+  t.strictSame(facts, {
+    volumes: ['/a', '/b'],
+    hasHealthCheck: true,
+    startPeriodMs: 2000,
+    orlopLabels: [],
+    bytes: 1000,
+  })
   t.equal(lines.at(-1), 'localhost:5000/db:17: 0123456789ab: Pull complete')
   await images.fetch(reference, quiet)
   t.equal(fake.pulls.length, 2, 'an image that is there needs no registry')

@@ -1,5 +1,5 @@
 /*
- * New images for an app, without its Compose file: docs/apps-images.md.
+ * New images for an app, without its Compose file (docs/apps-images.md, "New images without the Compose file").
  *
  *   POST /v1/apps/APP/redeploy    RedeployBody, lines to RedeployAnswer
  *
