@@ -25,7 +25,7 @@ export function install(root, tests, linksCommands = true) {
   if (!existsSync(join(root, LOCK)) || missing(root, tests).length === 0) return undefined
   // npm prepares a git URL with a second npm. With -g that one replaces the folder that the first is writing to.
   if (process.env._PACOTE_NO_PREPARE_ && process.env.npm_config_global === 'true')
-    return 'npm cannot build a git URL with -g; run `npm pack URL`, then `npm install -g ./orlop-*.tgz`'
+    return 'npm cannot build a git URL with -g; run `npm install -g "$(npm pack -s URL)"`'
   // The kernel holds this lock for as long as this process or its npm has the folder open, and not a moment longer.
   const folder = openSync(root, 'r')
   try {

@@ -23,8 +23,9 @@ export interface Caller {
 }
 
 /** A word of a path, a unit's name or a longer command is no advice. */
-const FLEETCTL = /(?<![\w./=@-])(?:orlop (?:cluster )?)?fleetctl (help )?([a-z][a-z-]*)(?![\w./-]\w)/g
-const CLUSTER = /(?<![\w./=@-])(orlop(?: --)?) (?=([a-z][a-z-]*)( [a-z][a-z-]*)?)/g
+const FLEETCTL =
+  /(?<![\w./=@-]|-- (?:cluster )?|ssh \S+ (?:-- )?)(?:orlop (?:cluster )?)?fleetctl (help )?([a-z][a-z-]*)(?![\w./-]\w)/g
+const ORLOP = /(?<![\w./=@-])orlop (?:-- )?(?=([a-z][a-z-]*))/g
 
 /** `splitChoice` takes off the flags that choose a cluster, which may stand before the command. */
 export function splitChoice(words: readonly string[]): { choice: string[]; rest: string[] } {
@@ -42,25 +43,23 @@ export function splitChoice(words: readonly string[]): { choice: string[]; rest:
  * @param commands the names of all commands of fleetctl
  */
 export function advise(caller: Caller, commands: readonly string[], message: string): string {
-  const { orlop, kind } = caller
-  const flags = caller.flags.map(shellQuote)
+  const { orlop, kind, flags } = caller
   const rewrite = (whole: string, help = '', name = ''): string => {
     if (!commands.includes(name)) return whole
-    if (orlop === undefined) return ['fleetctl', ...(help ? [] : flags), help + name].join(' ')
-    if (VERBS.includes(name)) return [orlop, ...(help ? [] : flags), help + name].join(' ')
+    if (orlop === undefined)
+      return ['fleetctl', ...(help ? [] : flags.map(shellQuote)), help + name].join(' ')
+    if (VERBS.includes(name)) return `${orlop} ${help}${name}`
     if (kind === undefined) return whole
-    return [orlop, ...(kind === 'local' ? [] : [...flags, 'cluster']), 'fleetctl', help + name].join(' ')
+    return `${orlop} ${kind === 'local' ? '' : 'cluster '}fleetctl ${help}${name}`
   }
-  return withChoice(caller.flags, message).replace(FLEETCTL, rewrite)
+  return withChoice(flags, message.replace(FLEETCTL, rewrite))
 }
 
 /** `withChoice` adds the flags to each `orlop cluster ACTION` and `orlop VERB` of a message. */
 export function withChoice(flags: readonly string[], message: string): string {
   if (flags.length === 0) return message
-  return message.replace(CLUSTER, (whole, call: string, name: string, action?: string) => {
-    const reachesFolder = name === 'cluster' && flags[0] !== '--local' && action !== undefined
-    // `advise` rewrites that one whole.
-    const isChosen = reachesFolder ? action !== ' fleetctl' : VERBS.includes(name)
-    return isChosen ? `${call} ${flags.map(shellQuote).join(' ')} ` : whole
+  return message.replace(ORLOP, (whole, name: string) => {
+    const takesFlags = VERBS.includes(name) || (name === 'cluster' && flags[0] !== '--local')
+    return takesFlags ? `${whole}${flags.map(shellQuote).join(' ')} ` : whole
   })
 }

@@ -97,6 +97,16 @@ t.test('the packed package, where it is installed', async t => {
     t.match(none, { status: 1, stderr: /^orlop: no machine .*npx orlop up/ })
   })
 
+  await t.test("has a fleetctl that finds the folder's cluster, unless it is given another", async t => {
+    const app = join(place, 'app')
+    await mkdir(join(app, 'cluster'), { recursive: true })
+    const fleetctl = (more = {}) => run(join(place, 'node_modules/.bin/fleetctl'), ['apps'], app, more)
+    t.match(await fleetctl(), { status: 1, stderr: /^cluster\/cluster\.yml is missing; .*\n$/ })
+    t.match(await fleetctl({ FLEETCTL_ENDPOINT: `unix://${folder}/fleet.sock` }), {
+      stderr: /^appd does not answer/,
+    })
+  })
+
   await t.test("reads the user's own files where the command is typed", async t => {
     await mkdir(join(place, 'image/variants'), { recursive: true })
     await writeFile(join(place, 'image/variants/lab.json'), '{ "why": "x", "name": "Lab", "colour": 1 }')
@@ -129,7 +139,29 @@ t.test('the packed package, where it is installed', async t => {
         })
       await writeFile(join(other, 'user-data'), '#cloud-config\nhostname: a\n')
       t.match(await orlop('validate', 'user-data'), { status: 0, stdout: /a valid cloud-config/ })
+      t.match(await orlop('apps'), { status: 1, stderr: /there is no cluster\/ here or above/ })
       t.match(await orlop('build'), { status: 1, stderr: /`npx orlop cluster` works here/ })
+    })
+})
+
+t.test("the manual's line installs the package from a git URL", async t => {
+  const [line] = /npm install -g .*git\+https:\S+\)"/.exec(
+    await readFile(join(ROOT, 'docs/commands.md'), 'utf8'),
+  )!
+  const prefix = join(folder, 'from-git')
+  const settings = {
+    npm_config_prefix: prefix,
+    npm_config_omit: 'optional',
+    npm_config_prefer_offline: 'true',
+    URL: `git+file://${ROOT}`,
+  }
+  t.match(await run('sh', ['-c', line.replace(/git\+https:[^)]+/, () => '"$URL"')], folder, settings), {
+    status: 0,
+  })
+  for (const name of ['orlop', 'fleetctl'])
+    t.match(await run(process.execPath, [join(prefix, 'bin', name), 'help', 'deploy'], folder), {
+      status: 0,
+      stdout: `${name} deploy --scale`,
     })
 })
 
@@ -159,7 +191,7 @@ t.test('our installer, run by `npm install -g`', async t => {
 
   const fromGit = await run('npm', [...words, `git+file://${checkout}`], folder)
   // An npm that has learnt to build a git URL with -g needs no advice.
-  t.ok(fromGit.status === 0 || fromGit.stderr.includes('run `npm pack URL`'), fromGit.stderr)
+  t.ok(fromGit.status === 0 || fromGit.stderr.includes('npm pack -s URL'), fromGit.stderr)
 
   t.match(await run('npm', [...words, checkout], folder), { status: 0 })
   t.ok((await readdir(join(checkout, 'node_modules'))).includes('ms'), 'the packages go into the checkout')

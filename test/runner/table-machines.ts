@@ -60,6 +60,7 @@ export const ON_MACHINES: readonly Listed[] = [
     of: FIXES,
   },
   { path: 'test/vm/builder/memory.test.ts', needs: 'machines', tier: 'long', seconds: 4200, of: FIXES },
+  { path: 'test/vm/servers/daily.test.ts', needs: 'machines', tier: 'long', seconds: 1500, of: SERVERS },
   { path: 'test/vm/builder/firewall.test.ts', needs: 'machines', tier: 'long', seconds: 1200, of: FIXES },
   {
     path: 'test/vm/servers/hoster.test.ts',

@@ -44,7 +44,7 @@ await t.test('from the start to a restore', { timeout: 0 }, async t => {
   t.comment('a lost machine')
   await type(t, 'backup', 'curl', 'suspend')
   await orlop.until('both instances on the other machines', async () => {
-    const { text } = await orlop.run('fleetctl', 'apps', 'hello')
+    const { text } = await orlop.run('apps', 'hello')
     return /^web +2\/2 +(core-0[13],?)+ /m.test(text) && /^counter +0\/1/m.test(text)
   })
   await type(t, 'apps', 'curl')

@@ -1,6 +1,6 @@
 // Which cluster a command means.
 
-import { lstat, readdir, stat } from 'node:fs/promises'
+import { lstat, readdir } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
@@ -67,7 +67,7 @@ async function findFolder(): Promise<string | undefined> {
     if (!(await isClusterFolder(path))) continue
     // Anybody can make /tmp/.git and /tmp/cluster, and a deploy would send the app's secrets to their servers.
     const { uid } = await lstat(path)
-    if (place !== here && ![0, process.getuid?.(), (await stat(here)).uid].includes(uid))
+    if (place !== here && uid !== 0 && uid !== process.getuid?.())
       throw new UserError(
         `${shownPath(path)} belongs to another user`,
         'if you trust it, name it with --cluster',

@@ -41,6 +41,21 @@ export function overviewOf(seen: Seen, now: number): Overview {
   }
 }
 
+/** `advised` rewrites the commands that an overview advises. The page of staging must not lead to production. */
+export function advised(overview: Overview, advise: (text: string) => string): Overview {
+  const callOf = (command: string): string => advise(command).replace(/ \S+$/, '')
+  const troubles = overview.troubles.map(trouble => ({
+    ...trouble,
+    ...(trouble.why && { why: advise(trouble.why) }),
+    ...(trouble.command && { command: advise(trouble.command) }),
+  }))
+  return {
+    ...overview,
+    troubles,
+    calls: { apps: callOf('fleetctl apps'), units: callOf('fleetctl list-units') },
+  }
+}
+
 function verdictOf(
   seen: Seen,
   troubles: readonly Trouble[],

@@ -36,6 +36,8 @@ export interface Overview {
   fixes?: FixesRow
   /** It says what the page lacks in a cluster without appd. */
   note?: string
+  /** This user types these in place of `fleetctl`, before a verb of apps and before a command for units. */
+  calls?: { apps: string; units: string }
 }
 
 export interface AppRow {

@@ -24,7 +24,12 @@ export async function runDashboard(context: Context, signal = new AbortControlle
     throw new Failure('the dashboard needs a machine to talk to; leave out --driver=etcd', 2)
   const watch = new Watch(nothingSeen(tunnel || URL.parse(endpoints[0]!)?.host || 'this machine'))
   const token = randomBytes(TOKEN_BYTES).toString('hex')
-  const { server } = new Dashboard(watch, (await bundlePage()).files, token)
+  const { server } = new Dashboard(
+    watch,
+    (await bundlePage()).files,
+    token,
+    text => io.clusters?.advise(text) ?? text,
+  )
   const address = await listen(server, { host: HOST, port: flags.number('port') }).catch(error => {
     const why = errorCode(error) === 'EADDRINUSE' ? 'is in use' : `cannot be opened (${errorCode(error)})`
     throw new Failure(`port ${flags.number('port')} ${why}; choose another, or leave out --port`)

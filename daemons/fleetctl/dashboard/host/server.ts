@@ -2,7 +2,7 @@ import { createHash, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { PAGE_HEADERS, type PageFile } from '#lib/page/file.ts'
-import { overviewOf } from '../overview.ts'
+import { advised, overviewOf } from '../overview.ts'
 import { HEARTBEAT_MS, TOKEN_HEADER } from '../shapes.ts'
 import { jsonLine } from '../words.ts'
 import { type Link, reasonOf } from './link.ts'
@@ -33,13 +33,21 @@ export class Dashboard {
   readonly server: Server
   readonly #watch: Watch
   readonly #files: ReadonlyMap<string, PageFile>
+  readonly #advise: (text: string) => string
   readonly #tokenHash: Buffer
   /** Each reader of the overview, with the one that it got last. */
   readonly #readers = new Map<ServerResponse, string>()
   #streams = 0
 
-  constructor(watch: Watch, files: ReadonlyMap<string, PageFile>, token: string) {
+  /** @param advise rewrites commands to those that reach this cluster */
+  constructor(
+    watch: Watch,
+    files: ReadonlyMap<string, PageFile>,
+    token: string,
+    advise = (text: string) => text,
+  ) {
     this.#watch = watch
+    this.#advise = advise
     this.#files = files
     this.#tokenHash = hashOf(token)
     watch.onChange = () => this.#publish()
@@ -92,7 +100,7 @@ export class Dashboard {
     const { seen } = this.#watch
     const isKnown = seen.away !== undefined || seen.apps !== undefined || seen.appdAway !== undefined
     if (this.#readers.size === 0 || !isKnown) return
-    const line = jsonLine(overviewOf(seen, Date.now()))
+    const line = jsonLine(advised(overviewOf(seen, Date.now()), this.#advise))
     for (const [response, last] of this.#readers) {
       if (line === last || response.writableNeedDrain) continue
       this.#readers.set(response, line)

@@ -2,7 +2,7 @@ import { type ComponentChild, h, type VNode } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { type Dot, JOURNAL_LINES_MAX, type Overview, type UnitDetails } from '../shapes.ts'
 import { ask, follow } from './ask.ts'
-import { Mark, timeOf } from './parts.ts'
+import { Mark, timeOf, typed } from './parts.ts'
 
 /** A unit that prints all the time must not keep the browser busy. */
 const DRAW_MS = 100
@@ -36,6 +36,7 @@ export function Panel({
       if (!opener?.isConnected) document.querySelector('h1')?.focus()
     }
   }, [])
+  const call = overview.calls?.units
   const onClick = (event: MouseEvent) => event.target === dialog.current && close()
   const state =
     present === undefined ? 'gone' : `${present.state}${present.machine ? ` on ${present.machine.name}` : ''}`
@@ -59,12 +60,8 @@ export function Panel({
         'p',
         { class: 'command' },
         machine &&
-          h('code', null, `fleetctl journal -f ${key === unit ? '' : `--machine ${machine.id} `}${unit}`),
-        h(
-          'code',
-          null,
-          `fleetctl ${present?.level === 'idle' ? 'start' : machine ? 'restart' : 'why'} ${unit}`,
-        ),
+          typed(call, `fleetctl journal -f ${key === unit ? '' : `--machine ${machine.id} `}${unit}`),
+        typed(call, `fleetctl ${present?.level === 'idle' ? 'start' : machine ? 'restart' : 'why'} ${unit}`),
       ),
     ),
   )

@@ -85,3 +85,12 @@ export function timeOf(ms: number): string {
   const isToday = date.toDateString() === new Date().toDateString()
   return `${isToday ? '' : day}${[date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(':')}`
 }
+
+/** `typed` shows a command of fleetctl as this user types it. */
+export function typed(call: string | undefined, command: string): ComponentChild {
+  return h(
+    'code',
+    null,
+    command.replace('fleetctl', () => call ?? 'fleetctl'),
+  )
+}

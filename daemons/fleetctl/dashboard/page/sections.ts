@@ -2,7 +2,7 @@ import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Usage } from '#lib/apps/machines.ts'
 import type { AccessRow, AppRow, FixesRow, MachineRow, Trouble, UnitRow, UpdateRow } from '../shapes.ts'
-import { Dots, Mark, type Open, Section, timeOf, useFirst } from './parts.ts'
+import { Dots, Mark, type Open, Section, timeOf, typed, useFirst } from './parts.ts'
 
 /** The machines must stay within reach, however much is above them. */
 const TROUBLES_SHOWN = 5
@@ -40,7 +40,15 @@ export function Troubles({ troubles, open }: { troubles: Trouble[]; open: Open }
 }
 
 /** Each app with its services. */
-export function Apps({ apps, open }: { apps: AppRow[]; open: Open }): ComponentChild {
+export function Apps({
+  apps,
+  open,
+  call,
+}: {
+  apps: AppRow[]
+  open: Open
+  call?: string | undefined
+}): ComponentChild {
   const link = ({ text, url }: AppRow['links'][number]) =>
     url === undefined
       ? h('span', { class: 'hint' }, text)
@@ -83,7 +91,7 @@ export function Apps({ apps, open }: { apps: AppRow[]; open: Open }): ComponentC
     'p',
     { class: 'empty' },
     'No app is deployed. Begin with ',
-    h('code', null, 'fleetctl deploy compose.yaml'),
+    typed(call, 'fleetctl deploy compose.yaml'),
   )
   return h(Section, { id: 'apps', title: 'Apps' }, apps.length === 0 ? none : apps.map(app))
 }

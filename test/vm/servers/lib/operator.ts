@@ -42,13 +42,21 @@ export async function openSite(t: Test, arch?: Arch): Promise<Site> {
 }
 
 /** `installPackage` packs this checkout, installs it elsewhere, and returns its command. */
-export async function installPackage(t: Test): Promise<string> {
+export async function installPackage(t: Test, flags: readonly string[] = []): Promise<string> {
   const place = await temporaryFolder(t, tmpdir(), 'orlop-package-')
   const npm = (cwd: string, ...words: string[]) =>
     promisify(execFile)('npm', [...words, '--no-audit', '--no-fund', '--loglevel=error'], { cwd })
   await npm(ROOT, 'pack', '--pack-destination', place)
-  await npm(place, 'install', '--prefix', place, '--prefer-offline', `./${(await readdir(place))[0]}`)
-  return join(place, 'node_modules/.bin/orlop')
+  await npm(
+    place,
+    'install',
+    '--prefix',
+    place,
+    '--prefer-offline',
+    ...flags,
+    `./${(await readdir(place))[0]}`,
+  )
+  return join(place, flags.includes('--global') ? 'bin/orlop' : 'node_modules/.bin/orlop')
 }
 
 function answer(terminal: Terminal, lastLine: string): void {
