@@ -30,12 +30,21 @@ async function main(): Promise<void> {
   const t = { teardown: (end: () => Promise<void>) => endings.defer(end) } as Test
   const command = await installPackage(t, ['--global'])
   const { project, env, logins } = await openServers(t, 3)
-  const options = { cwd: project, env: { ...env, PATH: `${dirname(command)}:${dirname(process.execPath)}:${env.PATH}` } }
+  const options = {
+    cwd: project,
+    env: { ...env, PATH: `${dirname(command)}:${dirname(process.execPath)}:${env.PATH}` },
+  }
   const measure = async (line: string): Promise<{ seconds: number; logins: number }> => {
     const before = logins.accepted.length
     const words = ['--map-current-user', '--pid', '--fork', 'bash', '-c', COUNTING, line]
     const { stdout } = await promisify(execFile)('unshare', words, options)
-    const times = [...stdout.trim().split('\n').at(-1)!.matchAll(/(\d+)m([\d.]+)s/g)]
+    const times = [
+      ...stdout
+        .trim()
+        .split('\n')
+        .at(-1)!
+        .matchAll(/(\d+)m([\d.]+)s/g),
+    ]
     const seconds = times.reduce((sum, [, minutes, rest]) => sum + 60 * Number(minutes) + Number(rest), 0)
     return { seconds, logins: logins.accepted.length - before }
   }
@@ -56,8 +65,18 @@ async function main(): Promise<void> {
   const verbs = paragraphs(
     `${measuredBy('verbs', machine)} Medians of ${ROUNDS} rounds, with all child processes.`,
     table(
-      ['command', 'SSH connections', 'processor', "of that Compose's own", `the rest; goal: at most ${SECONDS_MAX} s`],
-      rows.map(([what, { seconds, logins }, own]) => [what, `${logins}`, ...[seconds, own, seconds - own].map(one => `${one.toFixed(2)} s`)]),
+      [
+        'command',
+        'SSH connections',
+        'processor',
+        "of that Compose's own",
+        `the rest; goal: at most ${SECONDS_MAX} s`,
+      ],
+      rows.map(([what, { seconds, logins }, own]) => [
+        what,
+        `${logins}`,
+        ...[seconds, own, seconds - own].map(one => `${one.toFixed(2)} s`),
+      ]),
     ),
   )
   process.stdout.write(`${verbs}\n`)

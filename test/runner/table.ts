@@ -255,7 +255,13 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/copy.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   { path: 'test/apps/access.test.ts', needs: 'processes', tier: 'quick', seconds: 12, of: APPS },
   { path: 'test/apps/backup-restic.test.ts', needs: 'processes', tier: 'quick', seconds: 20, of: APPS },
-  { path: 'test/cli/verbs.test.ts', needs: 'processes', tier: 'quick', seconds: 30, of: ['build/cli', ...APPS] },
+  {
+    path: 'test/cli/verbs.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 30,
+    of: ['build/cli', ...APPS],
+  },
   { path: 'test/cli/firewall.test.ts', needs: 'processes', tier: 'quick', seconds: 8, of: ['build/cluster'] },
   {
     path: 'build/cluster/host/update.test.ts',

@@ -17,7 +17,9 @@ import { app, web } from '../commands-script.ts'
 
 /** As root, sshd would want an account and a folder of the system. So it then gets a namespace in which it is not. */
 const UID = process.getuid!() || 1000
-const AS_USER = process.getuid!() === 0 ? ['unshare', `--map-user=${UID}`, `--map-group=${UID}`] : []
+const UNPRIVILEGED = ['unshare', `--map-user=${UID}`, `--map-group=${UID}`]
+const AS_USER = process.getuid!() === 0 ? UNPRIVILEGED : []
+const BIND_RUN = 'mount --bind "$0" /run && exec "$@"'
 
 /** `Logins` has the machines core-01 at 127.0.0.1 and core-02 at 127.0.0.2. `web` of `shop` runs on the first. */
 export class Logins {
@@ -25,6 +27,8 @@ export class Logins {
   readonly port: number
   /** For fleetctl. The machines' programs are looked for in `FOLDER/there` first. */
   readonly env: Record<string, string>
+  /** The machine of each login so far. */
+  readonly accepted: number[] = []
   /** The command line of each machine's sshd ends in its address. */
   #sshd: string[] = []
   readonly #servers = new Map<number, ChildProcess>()
@@ -73,7 +77,8 @@ export class Logins {
     await rename(`${this.folder}/hosts.new`, `${this.folder}/hosts`)
   }
 
-  async start(machine: number): Promise<void> {
+  /** @param run the folder that its logins see as /run */
+  async start(machine: number, run?: string): Promise<void> {
     const env = Object.fromEntries(
       ['passwd', 'group', 'hosts'].map(name => [
         `NSS_WRAPPER_${name.toUpperCase()}`,
@@ -82,7 +87,9 @@ export class Logins {
     )
     // In a namespace of its own, its sessions end with it, as they do when a machine restarts.
     const alone = ['unshare', ...(AS_USER.length > 0 ? [] : ['--map-current-user']), '--pid', '--kill-child']
-    const words = [...alone, ...AS_USER, ...this.#sshd, `-oListenAddress=127.0.0.${machine}:${this.port}`]
+    const mounting = ['unshare', '--map-root-user', '--mount', '--pid', '--kill-child', 'sh', '-c', BIND_RUN]
+    const inside = run === undefined ? [...alone, ...AS_USER] : [...mounting, run, ...UNPRIVILEGED]
+    const words = [...inside, ...this.#sshd, `-oListenAddress=127.0.0.${machine}:${this.port}`]
     const server = spawn('setpriv', ['--pdeathsig', 'KILL', ...words], {
       env: { ...env, PATH: process.env.PATH },
     })
@@ -91,6 +98,7 @@ export class Logins {
     await new Promise<void>((resolve, reject) => {
       server.stderr.on('data', text => {
         said += text
+        for (const _ of `${text}`.matchAll(/Accepted publickey/g)) this.accepted.push(machine)
         if (said.includes('Server listening')) resolve()
       })
       server.once('close', () => reject(new Error(`sshd: ${said}`)))

@@ -35,7 +35,8 @@ export async function openServers(t: Test, machines: number): Promise<Servers> {
   for (let at = 1; at <= machines; at++) await start(at)
 
   const [project, home] = [join(logins.folder, 'shop'), join(logins.folder, 'home')]
-  for (const folder of [`${project}/cluster`, `${project}/.git`, home]) await mkdir(folder, { recursive: true })
+  for (const folder of [`${project}/cluster`, `${project}/.git`, home])
+    await mkdir(folder, { recursive: true })
   const entries = cluster.machines.map(({ name, fleet }, at) => [
     name,
     {
@@ -45,7 +46,16 @@ export async function openServers(t: Test, machines: number): Promise<Servers> {
       'machine-id': fleet.id,
     },
   ])
-  const settings = { format: 1, id: '0123456789abcdef', machines: Object.fromEntries(entries) }
+  const settings = {
+    format: 1,
+    id: '0123456789abcdef',
+    variant: 'default',
+    extensions: [],
+    builder: 'here',
+    'update-server': 'core-01',
+    window: 'any',
+    machines: Object.fromEntries(entries),
+  }
   const hostKey = await readFile(`${logins.folder}/host.pub`, 'utf8')
   await writeFile(`${project}/cluster/cluster.yml`, JSON.stringify(settings))
   await writeFile(`${project}/cluster/known_hosts`, entries.map(([name]) => `${name} ${hostKey}`).join(''))
