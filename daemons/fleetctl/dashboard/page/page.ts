@@ -47,7 +47,7 @@ export function Page(): ComponentChild {
       h(
         'div',
         { class: isStale ? 'stale' : undefined },
-        apps && h(Apps, { apps, open, call: overview.calls?.apps }),
+        apps && h(Apps, { apps, open, call: overview?.calls?.apps }),
         units.length > 0 && h(Units, { units, title: apps?.length ? 'Other units' : 'Units', open }),
         machines.length > 0 && h(Machines, { machines, update }),
         fixes && h(Fixes, fixes),
