@@ -146,7 +146,7 @@ export function needsKnownChoices(ways: readonly (ProxyChoices & Pick<Route, 'pr
 }
 
 /** `isWebPort` tells whether routes need this port. */
-export function isWebPort({ published }: Port): boolean {
+export function isWebPort({ published }: Pick<Port, 'published'>): boolean {
   return published === HTTP_PORT || published === HTTPS_PORT
 }
 

@@ -27,7 +27,7 @@ import { differenceNotes } from './differences.ts'
 import { guardNotes } from './guards.ts'
 import { type Contents, machinesNamed, planHome, unevenPaths } from './home.ts'
 import { clashes, needsProxy, orderChanges, type Proxies, proxyRemarks } from './ingress.ts'
-import { portNotes } from './ports.ts'
+import { dockerClashes, portNotes } from './ports.ts'
 import { planSharing } from './sharing.ts'
 import { spreadNotes, spreadServices } from './spread.ts'
 import { applyTags, withFileNames } from './tags.ts'
@@ -74,7 +74,11 @@ export function outline(
   const { revision, refusals } = translated(request, cluster, {})
   if (revision === undefined) return { isRefused: true, needsProxy: false }
   return {
-    isRefused: refusals.length + clashes(revision, cluster.apps).length > 0,
+    isRefused:
+      refusals.length +
+        clashes(revision, cluster.apps).length +
+        dockerClashes(revision, cluster.apps).refusals.length >
+      0,
     needsProxy: needsProxy(revision),
     hasPorts: publishedOf(revision).length > 0,
     ...(revision.arch && { arch: revision.arch }),
@@ -118,6 +122,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
   ]
   if (changes.length === 0) changes.push(...changesAfterFailure(app))
   const proxy = proxyRemarks(revision, cluster.proxies, good)
+  const bound = dockerClashes(revision, cluster.apps)
   const body = {
     ...base,
     ...(revision.arch && { arch: revision.arch }),
@@ -126,6 +131,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
       ...notes,
       ...differenceNotes(good, revision),
       ...proxy.notes,
+      ...bound.notes,
       ...home.notes,
       ...reminders,
       ...(app ? [] : twinNotes(revision, cluster.apps)),
@@ -134,6 +140,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
     refusals: [
       ...refusals,
       ...clashes(revision, cluster.apps),
+      ...bound.refusals,
       ...proxy.refusals,
       ...unmetConstraints(revision, view),
       ...takenNames(revision, app, view),

@@ -14,7 +14,7 @@ import { rootNotes } from '../translate/root.ts'
 import { changesBetween } from './changes.ts'
 import { guardNotes } from './guards.ts'
 import { clashes } from './ingress.ts'
-import { portNotes } from './ports.ts'
+import { dockerClashes, portNotes } from './ports.ts'
 
 /** `planRollback` returns the head that begins a rollback, and all that it changes. @throws UserError */
 export function planRollback(
@@ -31,7 +31,7 @@ export function planRollback(
   const target = app.revisions.get(head.target)!
   const left = app.revisions.get(isReturn ? app.head.target : app.head.good)
   // Another app may have taken a port or route since, and would lose it to an app whose name comes first.
-  const [clash] = isReturn ? [] : clashes(target, apps)
+  const [clash] = isReturn ? [] : [...clashes(target, apps), ...dockerClashes(target, apps).refusals]
   if (clash !== undefined) throw new UserError(`revision ${target.number} cannot run again: ${clash}`)
   const [opened] = isReturn ? [] : openedHosts(left, target)
   if (opened !== undefined)

@@ -1,6 +1,7 @@
 import { publishedOf } from '../access/published.ts'
 import { isLoopback } from '../access/reach.ts'
-import { isWebPort, isWildcard, overlap } from '../ingress/wants.ts'
+import { allRoutes } from '../ingress/rules.ts'
+import { HTTP_PORT, HTTPS_PORT, isWebPort, isWildcard, overlap } from '../ingress/wants.ts'
 import type { Port, Route } from '../revision.ts'
 import { APPD_PORT } from '../shapes.ts'
 import { type Context, type Draft, ignored } from './draft.ts'
@@ -71,10 +72,6 @@ function readPort(field: Field, draft: Draft): void {
   const key = `${target}/${protocol}`
   if (!draft.bindings.has(key)) draft.bindings.set(key, [])
   draft.bindings.get(key)!.push({ HostIp: address, HostPort: last === 0 ? '' : published })
-  field.report.noteFor(
-    draft.name,
-    'ports with UDP, mode: host or no fixed number answer only on the machine that runs the instance',
-  )
 }
 
 function refuseSystemPorts(field: Field, first: number, last: number): void {
@@ -105,8 +102,77 @@ function noteInternal({ name, context }: Draft): void {
   context.report.note(`${name} publishes no port, as under Compose, because all its networks are internal`)
 }
 
+/** Returns a service's publications of 80 and 443 over TCP, the proxy's and Docker's. */
+function webPortsOf({ ports, bindings }: Draft): { published: number; target: number; isBound: boolean }[] {
+  const bound = [...bindings].flatMap(([key, list]) =>
+    key.endsWith('/tcp')
+      ? list.map(({ HostPort }) => ({
+          published: Number(HostPort),
+          target: Number.parseInt(key, 10),
+          isBound: true,
+        }))
+      : [],
+  )
+  return [...ports.map(port => ({ ...port, isBound: false })), ...bound].filter(isWebPort)
+}
+
+/** A service with a route gives 80 and 443 up, so that an app with a proxy of its own needs no change of its file. */
+function replaceWebPorts(draft: Draft, routes: readonly Route[]): void {
+  const { name, bindings, context } = draft
+  const [own, web] = [routes.filter(({ service }) => service === name), webPortsOf(draft)]
+  if (own.length === 0 || web.length === 0) return
+  draft.ports = draft.ports.filter(port => !isWebPort(port))
+  // UDP beside TCP is HTTP/3, which would pass by the route. UDP alone is another service, such as a VPN.
+  for (const { published, target } of web)
+    for (const key of [`${target}/tcp`, `${target}/udp`]) {
+      const left = (bindings.get(key) ?? []).filter(({ HostPort }) => Number(HostPort) !== published)
+      if (left.length > 0) bindings.set(key, left)
+      else bindings.delete(key)
+    }
+  const secure = web.find(({ published }) => published === HTTPS_PORT)
+  // Any web server publishes 80, and nothing changes for it.
+  if (secure === undefined && web.every(({ target }) => own.some(route => route.target === target))) return
+  const numbers = [...new Set(web.map(({ published }) => published))].sort((a, b) => a - b)
+  const replaced = `${name} does not publish port ${numbers.join(' or ')}, since its route takes the place`
+  const plain = own.find(({ protocol }) => protocol !== 'https')
+  context.report.note(
+    secure === undefined || plain === undefined
+      ? replaced
+      : `${replaced}. It must serve plain HTTP on port ${plain.target}, without a redirect to HTTPS, or be routed as https://${name}:${secure.target}`,
+  )
+}
+
+/** A port that Docker publishes beside routes already is only noted: it must not hold up another change. */
+function refuseWebPorts(draft: Draft): void {
+  const { name, context } = draft
+  const { running } = context.input
+  const field = draft.field.get('ports')
+  const web = isInternal(draft) ? [] : webPortsOf(draft)
+  const plain = web.find(({ published }) => published === HTTP_PORT)
+  const had = running && allRoutes(running).length > 0 ? publishedOf(running) : []
+  for (const { published, target, isBound } of web) {
+    const why = `port ${published} belongs to the routes`
+    const to = plain ? `${name}:${plain.target}` : `https://${name}:${target}`
+    const wayOut = `Give ${name} a route, as by --route HOST=${to}, or publish it under another number`
+    const isRunning = had.some(
+      one => one.by === 'docker' && one.protocol === 'tcp' && one.service === name && one.first === published,
+    )
+    if (isBound && isRunning) context.report.note(`${field.place}: ${why}. ${wayOut}`)
+    else field.refuse(why, wayOut)
+  }
+}
+
 /** `portsOf` returns the ports that answer on every machine. A port with a route is not among them. */
 export function portsOf({ report }: Context, drafts: ReadonlyMap<string, Draft>, routes: Route[]): Port[] {
+  for (const draft of drafts.values()) {
+    replaceWebPorts(draft, routes)
+    if (routes.length > 0) refuseWebPorts(draft)
+    if (draft.bindings.size > 0)
+      report.noteFor(
+        draft.name,
+        'ports with UDP, mode: host or no fixed number answer only on the machine that runs the instance',
+      )
+  }
   const routed = new Set(routes.map(route => `${route.service}:${route.target}`))
   const wanted = [...drafts.values()].flatMap(draft => {
     const own = draft.ports.filter(port => !routed.has(`${draft.name}:${port.target}`))
@@ -125,8 +191,6 @@ export function portsOf({ report }: Context, drafts: ReadonlyMap<string, Draft>,
     const [field, first] = [draft.field.get('ports'), port.published]
     refuseSystemPorts(field, first, first)
     refuseMeshPorts(field, draft, { address: port.address, first, last: first, protocol: 'tcp' })
-    if (routes.length > 0 && isWebPort(port))
-      field.refuse(`port ${port.published} belongs to the routes`, ANOTHER_PORT)
     const other = ports.find(each => each.published === port.published && overlap(each.address, port.address))
     if (other === undefined) ports.push(port)
     else if (other.service !== port.service || other.target !== port.target)
