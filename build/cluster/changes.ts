@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { NO_POLICY, openingText, type Policy } from '#lib/firewall/policy.ts'
 import { printable } from '#lib/printable.ts'
+import { deployKeyLines } from './deploy-keys.ts'
 import { findLogins, type Login, without } from './logins.ts'
 import type { Seen } from './survey.ts'
 import { contentsOf } from './user-data.ts'
@@ -11,13 +12,15 @@ export interface Wanted {
   network: Readonly<Record<string, string>>
   /** Absent: the machine keeps its firewall's policy. */
   policy?: Policy
+  /** The text of the file of deploy keys. Absent: the machine keeps its own. */
+  deployKeys?: string
 }
 
 export interface Change {
   /** One for each thing that changes. They name keys, and never values. */
   lines: string[]
   revoked: Login[]
-  /** Nothing but logins and the firewall changes, so that an undo needs no restart. */
+  /** Nothing but logins, deploy keys and the firewall changes, so that an undo needs no restart. */
   isLoginsOnly: boolean
 }
 
@@ -25,8 +28,9 @@ export interface Change {
 export function changeOf(seen: Seen, wanted: Wanted): Change | undefined {
   const network = seen.identity?.network ?? {}
   const firewall = wanted.policy === undefined ? [] : policyLines(seen.policy, wanted.policy)
+  const keys = wanted.deployKeys === undefined ? [] : deployKeyLines(seen.deployKeys ?? '', wanted.deployKeys)
   const isSame = seen.userData === wanted.userData && isDeepStrictEqual(network, wanted.network)
-  if (isSame && firewall.length === 0 && !seen.isUnfinished) return undefined
+  if (isSame && firewall.length + keys.length === 0 && !seen.isUnfinished) return undefined
   const [old, next] = [contentsOf(seen.userData), contentsOf(wanted.userData)]
   const [before, after] = [findLogins(old.logins), findLogins(next.logins)]
   const revoked = without(before, after)
@@ -43,6 +47,7 @@ export function changeOf(seen: Seen, wanted: Wanted): Change | undefined {
   const lines = [
     ...without(after, before).map(({ label }) => `+ login ${label}`),
     ...revoked.map(({ label }) => `- login ${label}`),
+    ...keys,
     ...others,
     ...firewall,
   ]

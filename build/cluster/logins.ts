@@ -13,15 +13,36 @@ export interface Login {
 }
 
 const KEY = /(?:^|[ \t])((?:ssh|ecdsa|sk)-[a-z0-9@.-]+)[ \t]+(AAAA[A-Za-z0-9+/]+={0,2})(?:[ \t]+(.*))?$/
+/** The base64 of every key begins with the length of its type, which is below 256. */
+const KEY_START = /(?:ssh|ecdsa)-[a-z0-9@.-]{1,60}[ \t]+AAAA[A-Za-z]/
+/** A note that runs into a key. One that is commented out has a blank or the # before it. */
+const NOTE_AND_KEY = /^#.*[\p{L}\d.](?:ssh|ecdsa)-[a-z0-9@.-]{1,60} AAAA/u
+const HINTS: readonly [RegExp, string][] = [
+  [/BEGIN SSH2 PUBLIC KEY/, "it has PuTTY's format; add the output of `ssh-keygen -i -f FILE` instead"],
+  [/^PuTTY-User-Key-File/, "it is PuTTY's private key; add the output of `puttygen FILE -L` instead"],
+  [/PRIVATE/, 'give the file that ends in .pub'],
+]
 
-/** `parseLogins` reads a file of the user's. @throws UserError that names a line which is not a public key */
-export function parseLogins(text: string, file: string): Login[] {
+/**
+ * `parseLogins` reads a file of the user's.
+ *
+ * @param takesJoined reads a line with two keys as sshd does, to which the second is a comment
+ * @throws UserError that names a line which is not one public key
+ */
+export function parseLogins(text: string, file: string, takesJoined = false): Login[] {
   return text.split('\n').flatMap((raw, index) => {
     const line = keyLine(raw)
+    const isJoined = NOTE_AND_KEY.test(line) || (!line.startsWith('#') && line.split(KEY_START).length > 2)
+    // `cat KEY >> FILE` does that if the file lacks its last line break.
+    if (isJoined && !(takesJoined && (line.startsWith('#') || findLogins(line).length > 0)))
+      throw new UserError(
+        `${file}:${index + 1}: a key begins in the middle of this line, and could not log in`,
+        'give each key a line of its own',
+      )
     if (line === '' || line.startsWith('#')) return []
     const [login] = findLogins(line)
     if (login !== undefined) return [login]
-    const hint = line.includes('PRIVATE') ? 'give the file that ends in .pub' : undefined
+    const hint = HINTS.find(([pattern]) => pattern.test(line))?.[1]
     throw new UserError(`${file}:${index + 1}: this ${keyProblem(line) ?? 'is not an SSH public key'}`, hint)
   })
 }

@@ -1,5 +1,6 @@
 // The look at a machine of the cluster: one script that changes nothing.
 
+import { DEPLOY_KEYS_FILE } from '#lib/apps/deploy-keys.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { POLICY_FILE, type Policy, parsePolicy } from '#lib/firewall/policy.ts'
 import { printable } from '#lib/printable.ts'
@@ -13,6 +14,7 @@ import { after, jsonOf, linesOf, readSections, type Script, sectionsScript } fro
 import {
   BUILDER_FOLDER,
   COMMAND_FILE,
+  DEPLOY_FOLDER,
   IMAGE_ROOT,
   RECORD_FILE,
   STORED_ROOT,
@@ -36,6 +38,8 @@ export interface Seen {
   address: string | undefined
   /** Its firewall's policy, as the machine reads the file. Absent without one. */
   policy?: (Policy & { isDamaged?: true }) | undefined
+  /** The text of its file of deploy keys. */
+  deployKeys?: string
   record: Applied | undefined
   /** An `apply` has failed on it, or was cut off. */
   isUnfinished: boolean
@@ -50,7 +54,7 @@ export interface Seen {
   /** These two are empty unless its etcd has a majority. */
   members: Member[]
   lockHolders: string[]
-  /** The sections that only `status` asks for. */
+  /** All sections, also those that only `status` asks for. */
   sections: Readonly<Record<string, string>>
 }
 
@@ -74,6 +78,9 @@ export const SURVEY_COMMANDS = {
   mesh: 'cat /etc/orlop/mesh.json',
   // The line break tells an empty file from a missing one.
   policy: `[ ! -e ${POLICY_FILE} ] || { cat ${POLICY_FILE}; echo; }`,
+  deployKeys: `cat ${DEPLOY_KEYS_FILE}`,
+  lacksDeployShell: `[ -x ${DEPLOY_FOLDER}/shell ] || echo yes`,
+  ownDeployUser: 'grep -o ^deploy: /etc/passwd',
   record: `cat ${RECORD_FILE}`,
   unfinished: `ls ${UNFINISHED_FILE}`,
   holding: `[ ! -e ${COMMAND_FILE} ] || flock -sn ${COMMAND_FILE} true || echo yes`,
@@ -115,6 +122,7 @@ export function readSurvey(output: string): Seen {
     secret: /^[0-9a-f]{64}$/.test(`${secret}`) ? secret : undefined,
     address: addressFamily(`${addresses?.[0]}`) === 4 ? addresses![0] : undefined,
     policy: policyIn(sections.policy),
+    deployKeys: sections.deployKeys ?? '',
     record: isRecord ? (record as Applied) : undefined,
     isUnfinished: Boolean(sections.unfinished),
     isHolding: Boolean(sections.holding),

@@ -131,6 +131,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: SERVERS,
   },
+  {
+    path: 'test/vm/servers/deploy-key.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 1200,
+    image: 'quick',
+    of: ['daemons/fleetctl/deploy-key', ...SERVERS],
+  },
   { path: 'test/vm/servers/firewall.test.ts', needs: 'machines', tier: 'long', seconds: 2000, of: SERVERS },
   {
     path: 'test/vm/servers/first.test.ts',

@@ -1,5 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
+import { deployKeyNotes } from '../deploy-keys.ts'
 import { nextRecord, revisionOf } from '../lineage.ts'
 import { ROTATE } from '../scripts/members.ts'
 import { builderOf, installed } from '../settings.ts'
@@ -77,7 +78,7 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   ]
   for (const line of plan) print(line)
   if (plan.length === 0) print('The machines are as the folder says.')
-  for (const line of firewall.notes) print(line)
+  for (const line of [...firewall.notes, ...deployKeyNotes(folder.deployKeys, cluster)]) print(line)
   const isStored = isRecorded(session, cluster)
   if (plan.length === 0 && !isStored) print('They get a copy of the folder, by which they know an older one.')
   if (speakerOf(cluster) === undefined) session.progress.note(NO_MAJORITY)

@@ -1,12 +1,14 @@
 // Brings machines to what the folder says.
 
+import { encodeDeployKeys } from '#lib/apps/deploy-keys.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { readFindings } from '../../host/findings.ts'
 import { type Change, changeOf, type Wanted } from '../changes.ts'
+import { deployKeysIn } from '../deploy-keys.ts'
 import { policyOf } from '../firewall.ts'
 import type { Applied } from '../lineage.ts'
-import type { Login } from '../logins.ts'
+import { type Login, parseLogins } from '../logins.ts'
 import type { Script } from '../script.ts'
 import { AWAIT_APPLY, applyScript, confirmScript, UNDO_S } from '../scripts/apply.ts'
 import { readSettled } from '../scripts/settle.ts'
@@ -37,7 +39,7 @@ export async function mistakesIn(
   logins: readonly Login[],
 ): Promise<string[]> {
   if (logins.length === 0) return [`${folder.shown(LOGINS_FILE)} has no key, so nobody could log in`]
-  const mistakes = new Set(await buildMistakes(folder, settings))
+  const mistakes = new Set([...keyMistakes(folder, logins), ...(await buildMistakes(folder, settings))])
   for (const machine of settings.machines) {
     const additions = folder.additionsFor(machine.name)
     try {
@@ -60,6 +62,17 @@ export async function mistakesIn(
   return [...mistakes]
 }
 
+function keyMistakes(folder: Folder, logins: readonly Login[]): string[] {
+  try {
+    parseLogins(folder.files[LOGINS_FILE] ?? '', folder.shown(LOGINS_FILE))
+    deployKeysIn(folder.files, logins, name => folder.shown(name))
+    return []
+  } catch (error) {
+    if (!(error instanceof UserError)) throw error
+    return [describeFailure(error)!]
+  }
+}
+
 /**
  * `pendingOf` compares the machines that answer with the folder. Each keeps the secret with which it joined, so that a
  * new one restarts nothing.
@@ -73,13 +86,19 @@ export function pendingOf(
   settings = folder.settings,
 ): Pending[] {
   const { logins } = folder
+  const deployKeys = encodeDeployKeys(folder.deployKeys)
   return answering(cluster).flatMap(({ machine, seen }) => {
     const userData = userDataOf(
       machine,
       { settings, logins, secret: seen.secret ?? secret },
       folder.additionsFor(machine.name),
     )
-    const wanted = { userData, network: folder.networkOf(machine.name), policy: policyOf(settings) }
+    const wanted = {
+      userData,
+      network: folder.networkOf(machine.name),
+      policy: policyOf(settings),
+      deployKeys,
+    }
     const change = changeOf(seen, wanted)
     return change === undefined ? [] : { machine, seen, wanted, change }
   })

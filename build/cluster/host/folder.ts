@@ -1,12 +1,14 @@
 import { createHash, randomBytes } from 'node:crypto'
-import { mkdir, rename, rm, rmdir } from 'node:fs/promises'
+import { mkdir, rename, rm, rmdir, stat } from 'node:fs/promises'
 import { dirname, join, relative, resolve } from 'node:path'
+import type { DeployKey } from '#lib/apps/deploy-keys.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { namesIn, readIfThere, unlessAbsent } from '#lib/host/files.ts'
 import { readText } from '#lib/host/text.ts'
 import { printable } from '#lib/printable.ts'
 import { readRoots } from '../../release/host/keyring.ts'
+import { DEPLOY_KEYS_FOLDER, deployKeysIn } from '../deploy-keys.ts'
 import { NETWORK_FILE } from '../identity.ts'
 import { type Files, HISTORY_FILE } from '../lineage.ts'
 import { type Login, parseLogins } from '../logins.ts'
@@ -75,6 +77,7 @@ export class Folder {
       HOSTS_FILE,
       USER_DATA_FILE,
       ...(await machineFiles(path)),
+      ...(await deployKeyFiles(path)),
     ]) {
       const text = await read(name)
       if (text === undefined) continue
@@ -109,9 +112,18 @@ export class Folder {
     return join(this.path, 'keys')
   }
 
-  /** @throws UserError that names a line which is not a key */
+  /**
+   * Machines may have been given a line with two keys. Only `mistakesIn` refuses that, so that `status` and `remove` work.
+   *
+   * @throws UserError that names a line which is not a key
+   */
   get logins(): Login[] {
-    return parseLogins(this.#files.get(LOGINS_FILE) ?? '', this.shown(LOGINS_FILE))
+    return parseLogins(this.#files.get(LOGINS_FILE) ?? '', this.shown(LOGINS_FILE), true)
+  }
+
+  /** @throws UserError that names a file */
+  get deployKeys(): DeployKey[] {
+    return deployKeysIn(this.files, this.logins, name => this.shown(name))
   }
 
   /** Returns a file's name for messages. */
@@ -234,6 +246,18 @@ async function newestChain(folder: string): Promise<number> {
   const names = (await namesIn(folder)).filter(name => /^\d+\.json$/.test(name))
   const texts = await Promise.all(names.map(name => readIfThere(join(folder, name))))
   return Math.max(1, ...texts.map(text => placeOf(`${text}`).chain))
+}
+
+async function deployKeyFiles(path: string): Promise<string[]> {
+  const folder = join(path, DEPLOY_KEYS_FOLDER)
+  if ((await unlessAbsent(stat(folder)))?.isFile())
+    throw new UserError(
+      `${relative('', folder)} would be ignored`,
+      'make it a folder, with a file for each app',
+    )
+  return (await namesIn(folder)).flatMap(name =>
+    UNRELATED.test(name) ? [] : `${DEPLOY_KEYS_FOLDER}/${name}`,
+  )
 }
 
 /** `machineFiles` lists machines/. A file that would have no effect is refused, since its author expects one. */

@@ -1,5 +1,6 @@
 // A change of a machine's configuration is undone after two minutes, unless a new login confirms it.
 
+import { DEPLOY_HOME, DEPLOY_KEYS_FILE } from '#lib/apps/deploy-keys.ts'
 import { openingText, POLICY_FILE, type Policy, policyText } from '#lib/firewall/policy.ts'
 import type { Change, Wanted } from '../changes.ts'
 import { encodeIdentity, IDENTITY_FILE, type Identity, NETWORK_FOLDER } from '../identity.ts'
@@ -7,7 +8,7 @@ import type { Applied } from '../lineage.ts'
 import { STOP_LISTENING } from '../proof.ts'
 import { type Code, putFile, type Script, script, sh } from '../script.ts'
 import { USER_DATA_FILE } from '../user-data.ts'
-import { RECORD_FILE, STATE_FOLDER, UNDO_FOLDER, UNFINISHED_FILE } from './places.ts'
+import { DEPLOY_FOLDER, RECORD_FILE, STATE_FOLDER, UNDO_FOLDER, UNFINISHED_FILE } from './places.ts'
 import { settling } from './settle.ts'
 
 export const UNDO_S = 120
@@ -17,6 +18,9 @@ const CLOUDINIT_S_MAX = 300
 const POLICY_LOOKS_MAX = 30
 const UNIT = '/etc/systemd/system/orlop-cluster-undo'
 const WANTS = '/etc/systemd/system/timers.target.d/orlop-cluster-undo.conf'
+const USERDB = '/etc/userdb'
+/** Of image/accounts.json. */
+const DEPLOY_UID = 238
 const LOG = `${STATE_FOLDER}/apply.log`
 /** The files of /etc that differ from the image's. */
 const UPPER = '/state/etc.upper'
@@ -94,6 +98,22 @@ networkctl reload`
 }
 
 /**
+ * `deployKeysCode` stores the keys, and makes their account for as long as there are any. It is no line of /etc/passwd but
+ * a link to the image's record for nss-systemd. So a user's own `deploy` comes first, and an earlier release has no account.
+ */
+function deployKeysCode(text: string): Code {
+  const names = ['deploy', 'orlop-deploy', DEPLOY_UID].map(name => `${USERDB}/${name}.user`)
+  if (text === '')
+    return sh`rm -rf ${DEPLOY_HOME}
+find ${USERDB} -lname ${`${DEPLOY_FOLDER}/*`} -delete 2> /dev/null || :`
+  return sh`install -d -m 755 ${[USERDB, DEPLOY_HOME, `${DEPLOY_HOME}/.ssh`]}
+[ -e ${names[0]!} ] || ln -sfn ${`${DEPLOY_FOLDER}/deploy.user`} ${names[0]!}
+for link in ${names.slice(1)}; do ln -sfn ${`${DEPLOY_FOLDER}/orlop-deploy.user`} "$link"; done
+sync ${USERDB}
+${putFile(DEPLOY_KEYS_FILE, text)}`
+}
+
+/**
  * `awaitPolicy` waits until the kernel has the policy, since a login before that proves nothing. An earlier release never
  * loads it, and a meshd that starts later loads it first.
  */
@@ -111,7 +131,7 @@ done
 
 /** `applyScript` changes a machine. It prints what `settling` does, and the errors if it has applied only a part. */
 export function applyScript(identity: Identity, wanted: Wanted, { isLoginsOnly }: Change): Script {
-  const { policy } = wanted
+  const { policy, deployKeys } = wanted
   const change = sh`${networkCode(identity, wanted)}
 status=0
 ${CLOUDINIT} > ${LOG} 2>&1 || status=$?`
@@ -126,6 +146,7 @@ touch ${UNFINISHED_FILE}
 sync -f ${STATE_FOLDER}
 ${putFile(USER_DATA_FILE, wanted.userData, '600')}
 ${policy ? putFile(POLICY_FILE, policyText(policy)) : sh``}
+${deployKeys === undefined ? sh`` : deployKeysCode(deployKeys)}
 ${isLoginsOnly ? change : settling(change)}
 ${policy ? awaitPolicy(policy) : sh``}
 [ $status = 0 ] || { grep -i error ${LOG} || tail -n 1 ${LOG} | grep '[^[:space:]]' || echo "cloudinit has ended with status $status"; } | head -n 3`,

@@ -25,6 +25,8 @@ export const COMMAND_FILE = '/run/orlop-cluster.lock'
 export const AGENT_FOLDER = '/var/lib/update_engine'
 export const STORED_ROOT = `${AGENT_FOLDER}/root.json`
 export const IMAGE_ROOT = '/usr/share/orlop/root.json'
+/** The image has the records and the shell of the account for deploy keys here. */
+export const DEPLOY_FOLDER = '/usr/lib/orlop/deploy'
 export const BUILDER_FOLDER = '/var/lib/orlop-builder'
 export const RELEASES_FOLDER = '/var/lib/update-server/releases'
 

@@ -32,6 +32,7 @@ t.test('the scripts that can destroy something are the expected ones', async t =
     userData: 'USER-DATA',
     network: { 'new.network': 'NEW' },
     policy: policyOf({ firewall: true, open: ['25'] }),
+    deployKeys: 'DEPLOY-KEYS',
   }
   const planned = { machine, network: {}, facts: { sshPort: 22, consoles: [], kernelWords: [] } }
   const scripts = [

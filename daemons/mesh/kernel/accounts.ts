@@ -20,6 +20,7 @@ export const ACCOUNTS = {
     updates: 234,
     haproxy: 235,
     prometheus: 236,
+    'orlop-deploy': 238,
   },
   fleetGroup: 253,
 } as const

@@ -22,6 +22,7 @@ const WORD = String.raw`(?:'[^']*'|\\'|[^\s'])+`
 const PUT = new RegExp(`printf %s (${WORD}) > (\\S+)\\.new\\)`, 'g')
 const IDENTITY = '/etc/orlop/cluster.json'
 const USER_DATA = '/var/lib/coreos-install/user_data'
+const KEYS = '/etc/orlop-deploy/.ssh/authorized_keys'
 const SETTINGS = '/etc/default/etcd'
 const ORDER = '/var/lib/orlop-builder/cluster/builder.json'
 const VERSION = '2026.101.0'
@@ -219,6 +220,7 @@ export class World {
       const number = /key (\d+)/.exec(`${bytes}`)?.[1]
       if (number !== undefined) server.keys = Number(number)
     }
+    if (/rf \S+orlop-deploy/.test(script.text)) server.files.delete(KEYS)
     const answer = this.#answer(server, script)
     if (--this.fuse === 0) life.isKilled = true
     if (life.isKilled) throw new Killed()
@@ -346,6 +348,8 @@ export class World {
       userData: server.files.get(USER_DATA),
       mesh: { secret: server.secret, addresses: [server.address] },
       policy: server.files.get('/etc/orlop/policy.json'),
+      deployKeys: server.files.get(KEYS),
+      ...server.reports,
       peers: server.peers,
       record: server.files.get('/var/lib/orlop/cluster/applied.json'),
       unfinished: server.isUnfinished ? 'yes' : '',
