@@ -31,7 +31,7 @@ export const GROUPS: readonly { title: string; about: string; names: readonly st
     about: 'updates that you sign and serve by hand',
     names: 'release channel keys serve'.split(' '),
   },
-  { title: 'other', about: 'orlop itself', names: 'doctor cache completion version'.split(' ') },
+  { title: 'other', about: 'this program', names: 'doctor cache completion version'.split(' ') },
 ]
 
 const page = (usage: string, summary: string, flags?: string): ActionPage => ({

@@ -230,7 +230,9 @@ function stageOf(
     one => one !== undefined && (one.name !== name || known === undefined),
   )
   if (stranger !== undefined) {
-    const way = orlop?.isOnDisk ? 'run `sudo orlop-reset --force` on it' : 'erase that disk with wipefs --all'
+    const way = orlop?.isOnDisk
+      ? 'run `ssh core@ADDRESS sudo orlop-reset --force`'
+      : 'erase that disk with wipefs --all'
     return { refusal: `it has the data of ${stranger.name} of this cluster; if that was removed, ${way}` }
   }
   if (identity !== undefined && orlop!.isOnDisk) return 'installed'

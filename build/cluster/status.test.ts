@@ -81,7 +81,7 @@ t.test(
       'firewall of core-01: off',
       'firewall of core-02: on, open are SSH, 80, 443, the mesh',
       'problem: core-03 runs no mesh',
-      'problem: core-01 has not loaded its firewall; see `meshctl status` on it',
+      'problem: core-01 has not loaded its firewall; see `orlop cluster ssh core-01 meshctl status`',
       'problem: the firewall of core-02 has failed: policy.json: invalid format; run `orlop cluster apply`',
     ])
     t.strictSame(about({ peers: { members: [] } }, {}, {}), ['firewall: off'], 'nobody has asked for it')
@@ -117,7 +117,7 @@ t.test('each trouble is named once', async t => {
     [[{}, { lock: '' }, {}], 'core-02 has an etcd that does not answer'],
     [
       [{}, { outside: 'yes' }, {}],
-      'core-02 runs Docker outside the mesh, where no app starts; see `meshctl status` on it',
+      'core-02 runs Docker outside the mesh, where no app starts; see `orlop cluster ssh core-02 meshctl status`',
     ],
     [[{}, {}, { fleet: '' }], 'core-03 is not listed by fleet'],
     [[{ failed: 'a\x1b.service\n' }, {}, {}], 'core-01 has the failed unit a .service'],
@@ -131,7 +131,7 @@ t.test('each trouble is named once', async t => {
     [[{ group: '' }, {}, {}], 'the update server on core-01 does not answer; run `orlop cluster apply`'],
     [
       [{ lock: holding('orlop-cluster@core-02') }, {}, {}],
-      'a command has left the reboot lock behind; run `locksmithctl unlock orlop-cluster@core-02`',
+      'a command has left the reboot lock behind; run `orlop cluster ssh core-01 locksmithctl unlock orlop-cluster@core-02`',
     ],
   ]
   for (const [reports, problem] of cases)

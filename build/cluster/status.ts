@@ -112,10 +112,12 @@ export function statusOf(
   else if (voters < membersWanted(cluster.length) || voters === 2)
     problems.push(`etcd has ${voters} members; run \`orlop cluster apply\``)
   const holders = speaker?.lockHolders ?? []
+  // The holder's own machine may be the one that is down.
+  const asked = speakerOf(cluster)?.machine.name
   for (const { machine, seen } of cluster)
     if (holders.includes(lockIdOf(machine.name)) && seen?.isHolding !== true)
       problems.push(
-        `a command has left the reboot lock behind; run \`locksmithctl unlock ${lockIdOf(machine.name)}\``,
+        `a command has left the reboot lock behind; run \`orlop cluster ssh ${asked} locksmithctl unlock ${lockIdOf(machine.name)}\``,
       )
   const server = cluster.find(({ machine }) => machine.name === settings.updateServer)
   const group = jsonOf<Group>(server?.seen?.sections.group)
@@ -153,7 +155,9 @@ function firewallProblems(cluster: readonly Surveyed[]): string[] {
         `the firewall of ${machine.name} has failed: ${loaded.failure}; run \`orlop cluster apply\``,
       )
     else if (seen.policy?.closed && !loaded.closed)
-      problems.push(`${machine.name} has not loaded its firewall; see \`meshctl status\` on it`)
+      problems.push(
+        `${machine.name} has not loaded its firewall; see \`orlop cluster ssh ${machine.name} meshctl status\``,
+      )
   }
   return [...(earlier.length > 0 ? [earlierLine(earlier)] : []), ...problems]
 }
@@ -203,7 +207,7 @@ function updateProblems(
     : []
 }
 
-function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Surveyed[]): string[] {
+function problemsOf({ name, machineId }: Machine, seen: Seen, cluster: readonly Surveyed[]): string[] {
   if (seen.secret === undefined) return ['has not joined the cluster; run `orlop cluster apply`']
   const { failed, fleet = '', peers, outside, agent } = seen.sections
   const lines = jsonOf<{ members: { address: string; state: string }[] }>(peers)?.members
@@ -216,7 +220,11 @@ function problemsOf({ machineId }: Machine, seen: Seen, cluster: readonly Survey
   return [
     ...(lines === undefined ? ['runs no mesh'] : []),
     ...cutOff.map(({ machine }) => `does not reach ${machine.name} through the mesh`),
-    ...(outside ? ['runs Docker outside the mesh, where no app starts; see `meshctl status` on it'] : []),
+    ...(outside
+      ? [
+          `runs Docker outside the mesh, where no app starts; see \`orlop cluster ssh ${name} meshctl status\``,
+        ]
+      : []),
     ...((hasMajority ? !seen.etcd.hasMajority : !seen.etcd.isRunning)
       ? ['has an etcd that does not answer']
       : []),

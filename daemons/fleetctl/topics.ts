@@ -29,7 +29,7 @@ export const GROUPS: readonly Group[] = [
     'systemd unit files of your own',
     'list-units list-unit-files status journal why cat submit load start restart update stop unload destroy',
   ),
-  group('other', 'fleetctl itself', 'version fd-forward'),
+  group('other', 'this program', 'version fd-forward'),
 ]
 
 const NOTHING = 'Nothing.'

@@ -50,7 +50,10 @@ t.test('wrong words get one line and status 2', async t => {
     [['build', 'extra'], /build: wrong number of operands; usage: orlop build/],
     [['build', '--format'], /build: .*--format/],
     [['build', '--url', 'https://a/b'], /build: --url applies only to Vagrant boxes; add --format vagrant/],
-    [['build', '--encrypt-state', '-f', 'iso'], /has no STATE; install with .orlop-install --encrypt tpm2/],
+    [
+      ['build', '--encrypt-state', '-f', 'iso'],
+      /has no STATE; install with .sudo orlop-install -d DISK --encrypt tpm2/,
+    ],
     [
       ['build', '--format', 'vagrant', '--url', 'there'],
       /build: --url must be .* URL, not 'there'; for example/,

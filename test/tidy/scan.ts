@@ -82,13 +82,13 @@ function endOfTemplate(code: string, start: number): number {
   return code.length
 }
 
-/** The `}` that closes a template's `${`. */
-function endOfHole(code: string, start: number): number {
+/** `endOfHole` returns the offset of the `}` that closes a template's `${`. */
+export function endOfHole(code: string, start: number): number {
   let depth = 1
   for (let at = start; at < code.length; at++) {
     const char = code[at]
-    if (char === "'" || char === '"') at = endOfString(code, at) - 1
-    else if (char === '`') at = endOfTemplate(code, at) - 1
+    const end = endOfQuiet(code, at, code.slice(start, at))
+    if (end > at) at = end - 1
     else if (char === '{') depth += 1
     else if (char === '}') depth -= 1
     if (depth === 0) return at

@@ -38,7 +38,7 @@ const WITHOUT_USER_DATA: Partial<Record<Format | Kit, [reason: string, instead: 
     'has no disk to hold it',
     'serve it with `orlop pxe --machines FILE`, or boot with cloud-config-url=URL',
   ],
-  iso: ['has no disk to hold it', 'give it to `orlop-install -c FILE` on the machine'],
+  iso: ['has no disk to hold it', 'give it to `sudo orlop-install -d DISK -c FILE` on the machine'],
   vagrant: ['gets its configuration from Vagrant', 'save it as user-data beside the Vagrantfile'],
 }
 
@@ -138,7 +138,7 @@ async function build(
   if (encryptsState && foreign !== undefined)
     throw new UsageError(
       `build: --encrypt-state cannot be used with --format ${foreign}, which has no STATE`,
-      'install with `orlop-install --encrypt tpm2`',
+      'install with `sudo orlop-install -d DISK --encrypt tpm2`',
     )
   if (encryptsState && formats.includes('vagrant'))
     throw new UsageError(

@@ -171,7 +171,7 @@ export const CLUSTER_EXAMPLES: Command['examples'] = [
   ],
   ['npm run orlop -- cluster update --back', 'rolls all machines back to the release before'],
   ['npm run orlop -- cluster ssh core-01 uptime', 'logs in; all words after the name are for ssh'],
-  ['npm run orlop -- cluster fleetctl list-units', 'runs fleetctl through the first machine that answers'],
+  ['npm run orlop -- cluster fleetctl list-units', 'lists the units, through the first machine that answers'],
   ['npm run orlop -- cluster ssh-config', 'prints the machines for ~/.ssh/config'],
   [
     'npm run orlop -- cluster iso --ssh-key ~/.ssh/id_ed25519.pub',

@@ -160,7 +160,7 @@ export async function runCluster(
   if (folder.isNew && name !== 'create' && name !== 'iso')
     throw new UserError(
       `${folder.shown(SETTINGS_FILE)} is missing`,
-      'name the folder with --cluster, or run `orlop cluster create`',
+      'name the folder with --cluster, or run `orlop cluster create DESTINATION...`',
     )
   if (name === 'update' && (parsed.text('builder') ?? folder.settings.builder) !== folder.settings.builder)
     throw new UserError(

@@ -75,7 +75,7 @@ export const keysCommand: Command = {
     ['npm run orlop -- keys sign --with /media/usb', 'adds a second root signature to a pending change'],
     [
       'npm run orlop -- keys secure-boot',
-      'creates your own Secure Boot keys; see `orlop build --secure-boot`',
+      'creates your own Secure Boot keys; see `orlop build --secure-boot DIR`',
     ],
     ['npm run orlop -- keys renew', 'extends the same keys by two years'],
     [

@@ -87,7 +87,10 @@ export const releaseCommand: Command = {
       check: checkChannelName,
       default: 'stable',
     },
-    'no-channel': { type: 'boolean', help: 'add it to no channel; do that later with `orlop channel --add`' },
+    'no-channel': {
+      type: 'boolean',
+      help: 'add it to no channel; do that later with `orlop channel NAME --add VERSION`',
+    },
     out: OUT_FLAG,
     ...PUBLISH_FLAGS,
     notes: { type: 'string', value: 'TEXT', help: 'release notes' },
@@ -162,7 +165,7 @@ function checkUsage(parsed: Arguments): void {
   if (limit !== undefined && parsed.set('no-channel'))
     throw new UsageError(
       `release: --${limit} has no effect with --no-channel`,
-      'give it to `orlop channel --add`',
+      'give it to `orlop channel NAME --add VERSION`',
     )
 }
 

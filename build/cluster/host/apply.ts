@@ -50,7 +50,7 @@ export async function rekey(session: Session, options: Omit<ApplyOptions, 'rotat
   if (options.isDryRun) return
   if (!options.isSure) await confirm(session, 'rekey', 'add --yes')
   await makeKeys(session, cluster)
-  print(`Type \`orlop cluster create\` now, and commit ${folder.shown('')} to git.`)
+  print(`Type \`orlop cluster create DESTINATION...\` now, and commit ${folder.shown('')} to git.`)
 }
 
 /** `apply` brings the machines to what the folder says, one at a time. @throws UserError */
@@ -60,7 +60,10 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   const cluster = await firstSurvey(session)
   needAnswer(cluster)
   if (folder.history.length === 0 && lastRecord(cluster) === undefined)
-    throw new UserError('the cluster has not been started', 'type its `orlop cluster create` again')
+    throw new UserError(
+      'the cluster has not been started',
+      'type its `orlop cluster create DESTINATION...` again',
+    )
   needDescent(session, cluster, options.overrules, options.rekeys)
   const keys = await judgeKeys(session, cluster, options)
   const { pending, ...firewall } = await firewallPlan(session, cluster, pendingOf(folder, cluster))

@@ -61,7 +61,7 @@ export async function endCluster(
     seen === undefined ? trouble === NOT_OURS : (await releases.offered()).includes(seen.version)
   const again = isSpare
     ? `\`orlop cluster create ${spareOf(machine)}\` starts it over`
-    : `To start it over, ${REINSTALL}, and type \`orlop cluster create\``
+    : `To start it over, ${REINSTALL}, and type \`orlop cluster create DESTINATION\``
   print(`${name} is removed, and the cluster has ended. ${again}. Commit ${folder.shown('')} to git.`)
 }
 

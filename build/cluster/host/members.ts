@@ -64,7 +64,7 @@ export async function settleMembers(session: Session, leaving?: string): Promise
   const late = (why: string) =>
     new UserError(
       `etcd's members do not change: ${why}`,
-      'see `journalctl -u etcd`, and type the command again',
+      'see `orlop cluster ssh NAME journalctl -u etcd`, and type the command again',
     )
   for (let left = STEPS_PER_MACHINE_MAX * machines.length; left > 0; left--)
     if ((await until(session, STEP_MS_MAX, attempt, late)).kind === 'done') return cluster

@@ -120,7 +120,7 @@ ${putFile(DEPLOY_KEYS_FILE, text)}`
 function awaitPolicy({ closed, open }: Policy): Code {
   const wanted = JSON.stringify({ closed, open: open.map(openingText) })
   const lacks =
-    '.firewall // empty | select(.failure or .closed != $wanted.closed or (.closed and (.open | sort) != ($wanted.open | sort))) | .failure // "see meshctl status"'
+    '.firewall // empty | select(.failure or .closed != $wanted.closed or (.closed and (.open | sort) != ($wanted.open | sort))) | .failure // "see orlop cluster ssh NAME meshctl status"'
   return sh`for look in $(seq ${POLICY_LOOKS_MAX}); do
   why=$(meshctl status --json 2> /dev/null | jq -r --argjson wanted ${wanted} ${lacks}) || :
   [ -n "$why" ] || break

@@ -43,7 +43,7 @@ done`
 done
 tries=0
 until problem=$(locksmithctl lock ${id} 2>&1) || ${isHeld} ${`"${id}\\"`}; do
-  [ $((tries += 1)) -lt ${LOCK_TRIES_MAX} ] || { echo "$problem; see locksmithctl status" >&2; exit 1; }
+  [ $((tries += 1)) -lt ${LOCK_TRIES_MAX} ] || { echo "$problem; see orlop cluster ssh $(uname -n) locksmithctl status" >&2; exit 1; }
   echo waiting
   sleep ${LOCK_PAUSE_S}
 done

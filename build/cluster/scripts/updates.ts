@@ -26,7 +26,7 @@ export function prepareScript(server: Machine): Script {
     'preparing the update server',
     sh`[ ! -e ${`${STATE_FOLDER}/prepared`} ] || exit 0
 curl -sS --noproxy '*' --retry ${START_S_MAX} --retry-delay 1 --retry-all-errors ${`http://${server.address}:${UPDATE_PORT}/health`} > /dev/null 2>&1 ||
-  { echo 'it does not answer; see journalctl -u update-server' >&2; exit 1; }
+  { echo "it does not answer; see orlop cluster ssh $(uname -n) journalctl -u update-server" >&2; exit 1; }
 if [ ! -e ${TOKEN_FILE} ]; then
   cd /
   ${TOKEN} --remove 2> /dev/null || :

@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import { Journal } from 'systemd-journald-ts'
 import { APPD_PORT } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { timeFactorOf } from '#lib/time/factor.ts'
 import { withTimeFactor } from '#lib/time/host/factor.ts'
@@ -56,7 +57,11 @@ export function systemSurroundings(): Surroundings {
       master: '/run/haproxy/master.sock',
       async control(verb) {
         const { status } = await tryTool('systemctl', [verb, 'ingress.service'])
-        if (status !== 0) throw new UserError(`ingress.service does not ${verb}`, 'see journalctl -u ingress')
+        if (status !== 0)
+          throw new UserError(
+            `ingress.service does not ${verb}`,
+            `see fleetctl ssh ${thisMachine()} journalctl -u ingress`,
+          )
       },
     },
     backup: SYSTEM_TOOLS,

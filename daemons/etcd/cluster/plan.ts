@@ -103,7 +103,7 @@ export function checkNotBootstrapped(origin: Origin, answers: readonly PeerAnswe
     if (cluster !== origin.clusterId)
       throw new UserError(
         `cluster ID mismatch: the member at ${url} belongs to cluster ${cluster}, but the flags describe cluster ${origin.clusterId}`,
-        'all initial members need the same --initial-cluster and --initial-cluster-token; to join a running cluster, use etcdctl member add, then --initial-cluster-state existing, or --rejoin if this member lost its disk',
+        'all initial members need the same --initial-cluster and --initial-cluster-token; to join a running cluster, use etcdctl member add NAME URL, then --initial-cluster-state existing, or --rejoin if this member lost its disk',
       )
     if (members.some(({ id, name }) => id === origin.id && name !== ''))
       throw new UserError(

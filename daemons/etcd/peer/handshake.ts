@@ -100,6 +100,6 @@ export function refuseSecond(from: MemberId, where: string): GreetingRefusal {
     status: 409,
     why:
       `a second process speaks as member ${from}, which runs at ${where}: it has a copy of the data directory of that ` +
-      "member; stop it, remove the copy, and have it join with 'etcdctl member add'",
+      "member; stop it, remove the copy, and have it join with 'etcdctl member add NAME URL'",
   }
 }

@@ -28,7 +28,7 @@ fleetctl backups --to sftp:backup@nas.example.com:shop --ssh-key key --known-hos
 fleetctl backups shop --every 1h --skip cache`,
     flags: [
       text('to', 'URL', 'the off-site place: s3:, sftp: or rest:; --to= ends the copies'),
-      text('kit', 'FILE', 'write the password and the off-site place to FILE, for fleetctl recover'),
+      text('kit', 'FILE', 'write the password and the off-site place to FILE, for fleetctl recover FILE'),
       text('ssh-key', 'FILE', 'for sftp: a private key without a passphrase'),
       text('known-hosts', 'FILE', "for sftp: the server's host key"),
       text('every', 'TIME', 'the interval, from 5m, or off; default: 15m'),
@@ -92,7 +92,7 @@ fleetctl move shop core-03`,
     effect: 'changes',
     summary: 'Bring the apps, data and keys of a lost cluster to this new one',
     usage: 'KIT',
-    description: `KIT is the file of fleetctl backups --kit. This cluster must have no apps, and then takes the off-site place over.
+    description: `KIT is the file of fleetctl backups --kit FILE. This cluster must have no apps, and then takes the off-site place over.
 It shows a plan and asks. After a failure, the same command goes on where it ended.
 Without --trial it makes a trial real, and first replaces its data if the real cluster has left newer points.
 After a break-in use --before. It lists all that it brings back, leaves logins, alerts and certificates behind, and gives

@@ -9,7 +9,7 @@ export const DRAIN_COMMANDS: readonly Omit<Command, 'run'>[] = [
     summary: 'Move the work of a machine to the others, and keep it free',
     usage: 'MACHINE',
     description: `Shows what moves and what cannot, and waits for the end. The replacement of an app's instance serves before the
-instance stops. Other units stop first. The machine stays drained until fleetctl undrain, also through a restart.
+instance stops. Other units stop first. The machine stays drained until you undrain it, also through a restart.
 A restart for an update drains by itself. MACHINE is a host name, an address, or the start of an ID.
 
 fleetctl drain core-02

@@ -24,5 +24,5 @@ export const ROUTE_FLAGS: readonly FlagSpec[] = [
     'NETWORK',
     'the proxies in front whose X-Forwarded-For is believed; remembered until --trusted-proxy=',
   ),
-  flag('access-log', 'log every request for fleetctl logs; remembered until --access-log=false'),
+  flag('access-log', 'log every request for fleetctl logs APP; remembered until --access-log=false'),
 ]

@@ -43,7 +43,7 @@ fleetctl deploy compose.yaml
 fleetctl deploy --scale web=3 --yes
 fleetctl deploy --route shop.example.com=web          # HTTPS on every machine
 fleetctl deploy --print                               # the units; needs no cluster
-fleetctl deploy --home core-03 --restore shop.tar     # data of fleetctl export`,
+fleetctl deploy --home core-03 --restore shop.tar     # with the data of an export`,
     flags: [
       list(['file', 'f'], 'FILE', 'a Compose file, like FILE'),
       {

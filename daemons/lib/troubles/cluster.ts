@@ -5,6 +5,7 @@ import { knownMachines } from './machines.ts'
 import { isMachineId, isUp, lockHolderOf, nameOf, restartingOf, type Seen } from './seen.ts'
 import type { Trouble } from './shapes.ts'
 
+const ID_DIGITS = 8
 const LOCK_MINUTES_MAX = 60
 /** A mirror may be down for a day, and nobody needs to know. */
 const FAILING_MS_MAX = 48 * 3_600_000
@@ -13,6 +14,10 @@ const FAILING_MS_MAX = 48 * 3_600_000
 export function etcdTroubles(seen: Seen): Trouble[] {
   const members = seen.health?.etcd ?? []
   const down = members.filter(({ state, alarm }) => state !== 'healthy' && alarm === undefined)
+  const asked = machineToAsk(
+    seen,
+    down.map(member => machineOf(seen, member)),
+  )
   const troubles = down.map((member): Trouble => {
     const id = machineOf(seen, member)
     const isEffect = id !== undefined && !isUp(seen, id)
@@ -21,7 +26,7 @@ export function etcdTroubles(seen: Seen): Trouble[] {
       level: isEffect ? 'warn' : 'bad',
       what: `etcd ${id === undefined ? `member ${member.name || member.id}` : `on ${nameOf(seen, id)}`} is ${member.state}`,
       why: `${members.length - down.length} of ${members.length} members serve`,
-      command: 'etcdctl cluster-health',
+      command: `fleetctl ssh ${asked} etcdctl cluster-health`,
       alert: {
         source: 'etcd',
         restartOf: id === undefined ? lockHolderOf(seen) : restartingOf(seen).find(other => other === id),
@@ -32,7 +37,7 @@ export function etcdTroubles(seen: Seen): Trouble[] {
   const alarm = members.find(member => member.alarm !== undefined)?.alarm
   if (alarm === undefined) return troubles
   const [what, why] = [`etcd has the alarm ${alarm}`, 'it refuses writes until the alarm is disarmed']
-  const command = 'ETCDCTL_API=3 etcdctl alarm list'
+  const command = `fleetctl ssh ${asked} ETCDCTL_API=3 etcdctl alarm list`
   return [{ key: 'etcd alarm', level: 'bad', what, why, command, alert: { source: 'etcd' } }, ...troubles]
 }
 
@@ -47,7 +52,7 @@ export function updateTroubles(seen: Seen, now: number): Trouble[] {
         level: 'warn',
         what: `${isMachineId(id) ? nameOf(seen, id) : id} has held the reboot lock for over an hour`,
         why: seen.facts.get(id)?.facts?.restart ?? 'other machines cannot restart for their updates',
-        command: 'locksmithctl status',
+        command: `fleetctl ssh ${machineToAsk(seen, [id])} locksmithctl status`,
         alert: { kind: isAway ? 'effect' : 'urgent', source: `lock ${id}` },
       }
     })
@@ -63,10 +68,16 @@ export function updateTroubles(seen: Seen, now: number): Trouble[] {
     level: 'warn',
     what: `updates have failed for over two days on ${names.length > 3 ? `${names.length} machines` : names.join(', ')}`,
     why: failing.find(({ reason }) => reason !== '')?.reason ?? '',
-    command: 'update_engine_client -status',
+    command: `fleetctl ssh ${failing[0]!.id.slice(0, ID_DIGITS)} update_engine_client -status`,
     alert: { kind: 'urgent', source: `machine ${failing[0]!.id}` },
   }
   return [...locks, trouble]
+}
+
+/** Troubles are read on a laptop, which lacks the machines' programs. So advice names a machine that is up, and well if any is. */
+function machineToAsk({ machines }: Seen, troubled: readonly (string | undefined)[]): string {
+  const ids = machines.map(({ id }) => id).sort()
+  return (ids.find(id => !troubled.includes(id)) ?? ids[0])?.slice(0, ID_DIGITS) ?? 'MACHINE'
 }
 
 /** etcd knows no machines. A member has its machine's ID or host name as its name, or its address in a URL. */

@@ -209,7 +209,7 @@ port in the last 10 minutes. A closed cluster cannot be opened again.`,
     flags: [],
     summary: 'take a container of this machine out of all answers',
     description: `It returns when all machines that are up have heard it, or after 10 s. The container need not run yet. It
-stays drained until it exits, or until meshctl undrain.`,
+stays drained until it exits, or until meshctl undrain CONTAINER.`,
     plan: async ({ operands }) => [`To drain: ${operands[0]}; its name no longer gives its address`],
     run: async ({ operands, io }) =>
       print(io.out, [heardLine((await io.ask({ kind: 'drain', container: operands[0]! })).heard)]),

@@ -57,7 +57,7 @@ export async function answerApi(
   try {
     if (path === 'session') return await answerSession(request, visitor, desk)
     if (visitor.role === 'none')
-      throw new ApiError(401, 'a token is required; create one with orlop serve token')
+      throw new ApiError(401, 'a token is required; create one with orlop serve token NAME --data DIR')
     const { query, warnings } = readQuery(request.method, decode(path), request.query)
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return json(200, await change(path, query, request, visitor, desk))

@@ -172,7 +172,7 @@ export function describeDatabaseError(file: string, error: unknown): UserError |
 function damaged(file: string, how: string): UserError {
   return new UserError(
     `${file} is damaged (${how})`,
-    'move it away and restart, after orlop serve import if you have an export; machines register again automatically',
+    'move it away and restart, after orlop serve import FILE --data DIR if you have an export; machines register again automatically',
   )
 }
 

@@ -59,7 +59,9 @@ async function serve(data: string, given: Given, context: ServeContext): Promise
   log(`answers at ${server.url}`)
   if (isNew) log(`created a new database, ${databaseFile(data)}`)
   if (url !== undefined && server.state.gate.isOpen)
-    log('with --url, the page needs a token on this machine too; create one with orlop serve token')
+    log(
+      'with --url, the page needs a token on this machine too; create one with orlop serve token NAME --data DIR',
+    )
   if (tls === undefined && !/^(?:127\.|::1$|localhost$)/.test(address.host))
     log('tokens are sent unencrypted; enable TLS with --tls-cert and --tls-key')
   const changed = ({ cert, key }: TlsContents): void => server.setCertificates({ cert, key })

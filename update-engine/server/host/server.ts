@@ -223,7 +223,7 @@ export class UpdateServer {
     const { fleet, store, numbers, streams } = this.state
     if (path === '/metrics') {
       if (visitor.role === 'none')
-        return textError(401, 'a token is required; create one with orlop serve token')
+        return textError(401, 'a token is required; create one with orlop serve token NAME --data DIR')
       return {
         status: 200,
         headers: headerBlock([['Content-Type', METRICS_TYPE]]),

@@ -33,7 +33,7 @@ export async function makeToken(database: DatabaseSync, name: string, role: Role
     .all()
     .map(row => String(row.name))
   if (names.includes(name))
-    throw new UserError(`there is a token ${name} already`, `orlop serve token --remove ${name}`)
+    throw new UserError(`there is a token ${name} already`, `orlop serve token --remove ${name} --data DIR`)
   if (names.length >= TOKENS_MAX) throw new UserError(`the limit of ${TOKENS_MAX} tokens has been reached`)
   const secret = randomBytes(SECRET_BYTES).toString('base64url')
   const salt = randomBytes(16)
@@ -47,7 +47,8 @@ export async function makeToken(database: DatabaseSync, name: string, role: Role
 /** Removes a token, which locks its users out at once. @throws UserError when there is none */
 export function removeToken(database: DatabaseSync, name: string): void {
   const { changes } = database.prepare('DELETE FROM tokens WHERE name = ?').run(name)
-  if (changes === 0) throw new UserError(`there is no token ${name}`, 'see orlop serve token --list')
+  if (changes === 0)
+    throw new UserError(`there is no token ${name}`, 'see orlop serve token --list --data DIR')
 }
 
 /** Lists the name and role of each token. */

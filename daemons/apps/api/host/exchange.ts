@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import { type Line, WAIT_MS_MAX } from '#lib/apps/shapes.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { failureOf, Refusal } from '../refusal.ts'
 
 /** A project has up to 2 MiB of files in base64, and the JSON of 100 services. */
@@ -96,7 +97,10 @@ export class Exchange {
     const subject = `${this.request.method} ${this.path}`
     if (known === undefined && !this.signal.aborted)
       log(`${subject}: ${error instanceof Error ? error.stack : error}`)
-    const failure = known ?? { code: 500, message: 'appd has failed; see journalctl -u appd' }
+    const failure = known ?? {
+      code: 500,
+      message: `appd has failed; see fleetctl ssh ${thisMachine()} journalctl -u appd`,
+    }
     if (this.#hasLines) this.#response.end(lineOf({ error: failure }))
     else if (!this.#response.headersSent) {
       // A client that is still sending reads no answer before it has finished.

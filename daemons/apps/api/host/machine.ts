@@ -8,6 +8,7 @@ import { errorCode } from '#lib/errors.ts'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import { containersMemoryLeft } from '#lib/host/containers-slice.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { loadConf } from '#lib/update-conf/host/file.ts'
 import { readConf } from '#lib/update-conf/read.ts'
 import { holdersIn, LOCK_FOLDER, STATUS_FILE } from '../../../locksmith/client.ts'
@@ -208,7 +209,10 @@ async function stateFaultOf(root: string): Promise<MachineFacts['stateFault']> {
   if (lost !== undefined) return { kind: 'lost', why: lost.trim() }
   const code = await appendFile(root + WRITE_PROBE, '').catch(errorCode)
   if (code !== 'EROFS' && code !== 'EIO') return undefined
-  return { kind: 'read-only', why: `a write fails with ${code}; see journalctl -k there` }
+  return {
+    kind: 'read-only',
+    why: `a write fails with ${code}; see fleetctl ssh ${thisMachine()} journalctl -k`,
+  }
 }
 
 async function strategyOf(root: string): Promise<string | undefined> {

@@ -212,7 +212,7 @@ export class Keeper {
     if (points === undefined && this.recordOf(app).offsite?.place === offsite.since)
       throw new UserError(
         `the repository of ${app}, or its file config, is gone from ${repository.access.place}`,
-        'bring it back, or start a new one in another folder with fleetctl backups --to',
+        'bring it back, or start a new one in another folder with fleetctl backups --to URL',
       )
     if (points === undefined) await this.initOffsite(app, repository, like)
     return { repository, points: points ?? [] }

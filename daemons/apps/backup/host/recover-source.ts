@@ -55,7 +55,7 @@ export async function openSource(
   if (kit.offsite === undefined)
     throw new UserError(
       'the kit names no off-site place',
-      'use the one that fleetctl backups --to has written',
+      'use the one that fleetctl backups --to URL --kit FILE has written',
     )
   const repository = await places.offsite(kit.offsite, CLUSTER, kit.password)
   progress(`reading ${repository.access.place}`)

@@ -158,6 +158,6 @@ function requireEmpty(apps: readonly string[]): void {
   if (apps.length > 0)
     throw new UserError(
       `recover needs a cluster without apps, and this one has ${apps.join(', ')}`,
-      'fleetctl restore restores one app',
+      'fleetctl restore APP restores one app',
     )
 }

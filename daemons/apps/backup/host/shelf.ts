@@ -11,6 +11,7 @@ import { isAppName } from '#lib/apps/names.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { runTool } from '#lib/host/run.ts'
 import { Turns } from '#lib/turns.ts'
 import type { Exchange } from '../../api/host/exchange.ts'
@@ -139,7 +140,11 @@ export class Shelf {
     server.on('error', onEnd).on('exit', onEnd)
     for (let waitedMs = 0; !(await isThere(this.#socket())); waitedMs += START_LOOK_MS) {
       if (waitedMs > START_MS_MAX) server.kill('SIGKILL')
-      if (hasEnded) throw new UserError('restic-rest-server does not start', 'see journalctl -u appd')
+      if (hasEnded)
+        throw new UserError(
+          'restic-rest-server does not start',
+          `see fleetctl ssh ${thisMachine()} journalctl -u appd`,
+        )
       await pause(START_LOOK_MS)
     }
     return server

@@ -12,6 +12,7 @@ import { isWithin } from '#lib/apps/translate/paths.ts'
 import { isAppPath } from '#lib/apps/translate/system.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { runTool } from '#lib/host/run.ts'
 import { KeyedTurns } from '#lib/turns.ts'
 import type { User } from '../owners.ts'
@@ -257,7 +258,7 @@ export class AppData {
         if (!isFound)
           throw new UserError(
             `the external ${key} does not exist on ${name}`,
-            'make it there by docker volume create',
+            `make it by fleetctl ssh ${thisMachine()} docker volume create NAME`,
           )
         external.add(key)
         created.delete(key)

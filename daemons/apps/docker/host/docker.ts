@@ -3,6 +3,7 @@ import { DOCKER_HUB, parseReference, registryOf } from '#lib/apps/images/referen
 import type { LoginBody } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { ClientError, openLines, request } from '#lib/http/host/client.ts'
 import { checkReference } from '../image.ts'
 import { withoutPassword } from '../login.ts'
@@ -127,7 +128,7 @@ export class Docker {
     await unless(409, this.#ask('POST', '/networks/create', { Name, Driver: 'bridge', Labels })).catch(
       error => {
         if (!(error instanceof DockerError) || !/address pool/.test(error.message)) throw error
-        const hint = 'undeploy an app, or remove a network that docker network ls shows'
+        const hint = `undeploy an app, or remove a network that fleetctl ssh ${thisMachine()} docker network ls shows`
         throw new DockerError(
           error.status,
           `this machine has no addresses left for the network ${Name}`,
@@ -246,7 +247,11 @@ function authOf(registry: string, { username, password }: LoginBody): object {
 
 function unanswered(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error
-  return new DockerError(0, `Docker does not answer (${error.message})`, 'see journalctl -u docker')
+  return new DockerError(
+    0,
+    `Docker does not answer (${error.message})`,
+    `see fleetctl ssh ${thisMachine()} journalctl -u docker`,
+  )
 }
 
 function refusal(status: number, text: string, mask = (text: string) => text): DockerError {

@@ -1,5 +1,6 @@
 import { UserError } from '#lib/errors.ts'
 import type { ErrorBody, Page } from '#lib/fleet/shapes.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { ClientAgent, ClientError, type LineResponse, openLines, request } from '#lib/http/host/client.ts'
 
 const ROOT = 'http://fleet/fleet/v1'
@@ -55,5 +56,8 @@ export class FleetApi {
 
 function silent(error: unknown): never {
   if (!(error instanceof ClientError)) throw error
-  throw new UserError(`fleet does not answer: ${error.message}`, 'see systemctl status fleet')
+  throw new UserError(
+    `fleet does not answer: ${error.message}`,
+    `see fleetctl ssh ${thisMachine()} systemctl status fleet`,
+  )
 }

@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { isThere, namesIn, readIfThere } from '#lib/host/files.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
 import type { Layout, ProxyConfig } from '../config.ts'
@@ -135,7 +136,7 @@ export class HAProxy {
         if (!['ECONNREFUSED', 'ECONNRESET', 'EPIPE'].includes(errorCode(error) ?? ''))
           throw new UserError(
             `HAProxy does not answer (${(error as Error).message})`,
-            'see journalctl -u ingress',
+            `see fleetctl ssh ${thisMachine()} journalctl -u ingress`,
           )
         if (performance.now() > endAt) return undefined
       }

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { ClientError, request } from '#lib/http/host/client.ts'
 import { SiteAway } from '../../world.ts'
 import type { Listing } from '../addresses.ts'
@@ -44,7 +45,9 @@ export class Mesh {
     const where = { url: `http://meshd${path}`, socketPath: this.#socketPath, timeoutMs: ANSWER_MS_MAX }
     const { status, body } = await request({ ...where, ...more }).catch(error => {
       if (!(error instanceof ClientError)) throw error
-      throw new SiteAway(`meshd does not answer (${error.message}); see systemctl status mesh`)
+      throw new SiteAway(
+        `meshd does not answer (${error.message}); see fleetctl ssh ${thisMachine()} systemctl status mesh`,
+      )
     })
     if (status !== 200) throw new UserError(`meshd refuses: ${body.toString().trim()}`)
     return JSON.parse(body.toString())

@@ -8,6 +8,7 @@ import type { RunBody } from '#lib/apps/shapes.ts'
 import { oneOffRequest, requestOf } from '#lib/apps/translate/request.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
+import { thisMachine } from '#lib/host/machine-id.ts'
 import { DOCKER_ENV, MESH_SETTINGS } from '#lib/mesh-files.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
@@ -152,7 +153,7 @@ export class Units {
   async #needBlock(): Promise<void> {
     const { root } = this.#options
     if ((await isThere(root + MESH_SETTINGS)) && !(await isThere(root + DOCKER_ENV)))
-      throw new UserError('Docker is outside the mesh', 'see meshctl status on this machine')
+      throw new UserError('Docker is outside the mesh', `see fleetctl ssh ${thisMachine()} meshctl status`)
   }
 
   /** Returns when the unit's container has passed, and has its names. */

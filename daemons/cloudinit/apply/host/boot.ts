@@ -59,7 +59,7 @@ export async function checkEncryptedState(target: Target): Promise<void> {
   const warn = target.warn ?? target.log
   if ((await has('/run/orlop/dev/state')) && !(await has('/dev/mapper/orlop-state')))
     warn(
-      'STATE is NOT encrypted; use orlop-install --encrypt tpm2, or an image of orlop build --encrypt-state',
+      'STATE is NOT encrypted; use orlop-install -d DISK --encrypt tpm2, or an image of orlop build --encrypt-state',
     )
 }
 

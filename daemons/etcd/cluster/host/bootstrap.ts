@@ -129,7 +129,7 @@ async function byDiscovery(options: BootstrapOptions): Promise<Origin | string[]
       if (config.discoveryFallback === 'proxy') return [...cluster.values()].flat()
       throw new UserError(
         'failed to join discovery cluster (discovery: cluster is full)',
-        `the token is used up: make a new one for a new cluster, join this one with 'etcdctl member add', or let it be a proxy with --discovery-fallback proxy`,
+        `the token is used up: make a new one for a new cluster, join this one with 'etcdctl member add NAME URL', or let it be a proxy with --discovery-fallback proxy`,
       )
     }
     const origin = foundingOrigin(cluster, url, { name, peerUrls })

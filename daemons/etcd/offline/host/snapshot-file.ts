@@ -16,7 +16,7 @@ import { readOriginal, sourceAt } from './original-file.ts'
 const BLOCK_BYTES = 512
 const DIGEST_BYTES = 32
 const READ_BYTES = 1024 * 1024
-const NAME_THE_FILE = 'name the file of `etcdctl snapshot save`'
+const NAME_THE_FILE = 'name the file of `etcdctl snapshot save FILE`'
 const COPY_AGAIN = 'copy or save it again'
 
 /** For a file of the original, the first four facts are those of `OriginalStatus`. */

@@ -91,7 +91,9 @@ function troubleLines({ to, ping, sender, open, pending }: AlertsBody, now: numb
   if (to.length === 0 && ping === undefined) return []
   return [
     ...(sender === undefined
-      ? ['No machine looks for troubles just now; if that lasts, see journalctl -u appd']
+      ? [
+          'No machine looks for troubles just now; if that lasts, see fleetctl ssh MACHINE journalctl -u appd, with an ID of fleetctl list-machines',
+        ]
       : []),
     '',
     ...(open.length === 0 ? ['No trouble is open'] : open.map(notice => noticeLine(notice, now))),

@@ -32,7 +32,7 @@ export function runningContainer(app: AppBody, service: ServiceBody, index: numb
     running.find(({ state }) => state === 'passed') ?? running.find(({ state }) => state === 'starting')
   if (instance?.machine === undefined)
     throw new Failure(
-      `${service.name}${index === undefined ? '' : `.${index}`} does not run; see fleetctl apps ${app.name}, or use fleetctl run`,
+      `${service.name}${index === undefined ? '' : `.${index}`} does not run; see fleetctl apps ${app.name}, or use fleetctl run ${app.name} ${service.name} COMMAND`,
     )
   return {
     name: containerName({ app: app.name, service: service.name, ...instance }),

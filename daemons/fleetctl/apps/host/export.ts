@@ -47,10 +47,11 @@ export async function exportData(
         yield chunk
       }
     }
-    const { skipped } = await checkArchive(written()).catch(error => {
+    const { skipped } = await checkArchive(written()).catch(async error => {
       if (errorCode(error) !== 'ECONNRESET') throw error
+      const home = (await appd.app(name).catch(() => undefined))?.home?.id.slice(0, 8) ?? 'MACHINE'
       throw new Failure(
-        'the export was cut off, and the archive is useless; see journalctl -u appd on its home',
+        `the export was cut off, and the archive is useless; see fleetctl ssh ${home} journalctl -u appd`,
       )
     })
     io.err(linesText(skipped.map(line => `note: ${line}`)))

@@ -95,7 +95,7 @@ export class LogStream {
     try {
       for await (const chunk of input) {
         const texts = splitter.push(chunk)
-        if (texts === undefined) throw new AppdError('a line is too long; use fleetctl journal', 413)
+        if (texts === undefined) throw new AppdError('a line is too long; use fleetctl journal UNIT', 413)
         for (const text of texts) {
           const line: Line<unknown> = JSON.parse(text)
           if ('result' in line) return

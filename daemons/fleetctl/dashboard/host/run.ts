@@ -54,10 +54,11 @@ async function firstLink(context: Context, place: string): Promise<Link> {
   } catch (error) {
     if (error instanceof ApiFailure) return link
     link.close()
+    const { tunnel, ssh } = context.settings.connect
     const hint =
-      context.settings.connect.tunnel === ''
+      tunnel === ''
         ? "set FLEETCTL_TUNNEL to a machine's address"
-        : 'see systemctl status fleet.socket there'
+        : `see ssh ssh://${ssh.user}@${tunnel} systemctl status fleet.socket`
     throw new Failure(`fleet on ${place} does not answer (${reasonOf(error)}); ${hint}`)
   }
   return link

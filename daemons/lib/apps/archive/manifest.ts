@@ -25,7 +25,10 @@ export function parseManifest(value: unknown): Manifest {
     throw new UserError(`the archive has format ${format}`, 'restore it with a newer release')
   const isValid = Array.isArray(data) && data.length <= KEYS_MAX && data.every(isKey)
   if (format !== ARCHIVE_FORMAT || typeof app !== 'string' || !isAppName(app) || !isValid)
-    throw new UserError(`the archive has an invalid ${MANIFEST_NAME}`, 'make it with fleetctl export')
+    throw new UserError(
+      `the archive has an invalid ${MANIFEST_NAME}`,
+      'make it with fleetctl export APP FILE',
+    )
   return { format, app, data: outermost(data) }
 }
 

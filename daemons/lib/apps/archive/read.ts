@@ -164,7 +164,7 @@ async function jsonIn(member: Member): Promise<object | undefined> {
 
 function notOurs(): UserError {
   return new UserError(
-    'this is not an archive of fleetctl export',
+    'this is not an archive of fleetctl export APP',
     'if it is compressed, decompress it first',
   )
 }

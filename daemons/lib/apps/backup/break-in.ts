@@ -119,7 +119,7 @@ export function leftBehind({ keys }: ClusterManifest): string[] {
     registries.length > 0 &&
       `the logins for ${registries.join(', ')} stay behind: revoke them, and run fleetctl login with new ones`,
     names.some(key => key.startsWith('/_orlop/alerts/')) &&
-      'the URLs of alerts stay behind: revoke them, and run fleetctl alerts --to with new ones',
+      'the URLs of alerts stay behind: revoke them, and run fleetctl alerts --to URL with new ones',
     names.some(key => key.startsWith('/_orlop/acme/')) &&
       'the certificates and the ACME account stay behind, and new ones are ordered: have the old ones revoked',
   ].filter(line => line !== false)

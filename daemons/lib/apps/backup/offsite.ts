@@ -102,6 +102,6 @@ export function checkKit(value: unknown): Kit {
   if (typeof format === 'number' && format > KIT_FORMAT)
     throw new UserError(`the kit has format ${format}`, 'recover with a newer release')
   if (format !== KIT_FORMAT || typeof password !== 'string' || !/^[!-~]{1,1024}$/.test(password))
-    throw new UserError('this is not a kit', 'name the file that fleetctl backups --kit has written')
+    throw new UserError('this is not a kit', 'name the file that fleetctl backups --kit FILE has written')
   return kitOf(password, offsite)
 }

@@ -102,7 +102,7 @@ export function planMove(scene: Scene & { app: AppState }): Planned {
   const [name, head, old] = [app.name, withAppPaths(app.head, revision), app.head.home]
   const refused = (why: string): Planned => ({ lines: [], notes: [], refusals: [why] })
   if (old === undefined || head.made.length === 0)
-    return refused(`${name} has no data. fleetctl drain moves its services off a machine`)
+    return refused(`${name} has no data. fleetctl drain MACHINE moves its services off a machine`)
   if (head.phase !== 'running' || revision === undefined)
     return refused(busyReason(app) ?? `${name} is ${head.phase}. Deploy it first`)
   if (old.id === home.id) return refused(`${home.name} is the home of ${name} already`)
@@ -208,7 +208,10 @@ function refusalsOf({ app, apps, view, home }: Scene, revision: Revision, keys: 
       keys
         // Apps may share a path like /etc/letsencrypt. The new home decides whether they have done so.
         .filter(key => !isAppPath(key) && head.made.some(other => overlaps(other, key)))
-        .map(key => `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export`),
+        .map(
+          key =>
+            `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export ${app.name} FILE`,
+        ),
     )
   const metadata = view.machines.get(home.id)?.metadata ?? {}
   const [has, needs] = [archOfMachine({ metadata }), revision.arch ?? DEFAULT_ARCH]

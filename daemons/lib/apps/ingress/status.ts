@@ -15,7 +15,7 @@ import {
 } from './wants.ts'
 
 export const INSTALL_INGRESS =
-  'Run sudo extensionctl install ingress on each machine, or npm run orlop -- extension install ingress'
+  'Add it to the extensions in cluster.yml, and run orlop cluster update. On virtual machines run orlop extension install ingress, and else fleetctl ssh MACHINE sudo extensionctl install ingress for each'
 export const IGNORED_CHOICES =
   'it ignores --trusted-proxy, --access-log, h2c:// and https:// until that machine is updated'
 export const IGNORED_RULES =

@@ -71,7 +71,7 @@ async function findServer(url: string, agent: ClientAgent): Promise<void> {
     agent.close()
     throw new UserError(
       `${url} does not answer: ${error.message}`,
-      'start orlop serve, or specify its URL with --server',
+      'start orlop serve --data DIR, or specify its URL with --server',
     )
   }
   agent.close()

@@ -36,7 +36,7 @@ export function SignIn({ app, model }: View): ComponentChild {
         'p',
         { class: 'hint' },
         'On the server, ',
-        h('code', null, 'orlop serve token'),
+        h('code', null, 'orlop serve token NAME --data DIR'),
         ' creates one; with --role admin it can change roll-outs.',
       ),
     ),
