@@ -23,6 +23,11 @@ const OFFERS = {
   'network par': ['partition'],
   'network cut c': ['core-01'],
   'help doc': ['doctor'],
+  rest: ['restart', 'restore'],
+  'restore shop --d': ['--data-only', '--dry-run'],
+  'logs --l': ['--lines', '--local'],
+  'apps --q': [],
+  'help rollb': ['rollback'],
 }
 
 const ASK = {

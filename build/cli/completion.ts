@@ -1,4 +1,5 @@
 import { COMMON_FLAGS, type Command, type Flag } from './command.ts'
+import { type Described, VERB_COMMANDS } from './help-verbs.ts'
 
 export const SHELLS = ['bash', 'zsh', 'fish'] as const
 export type Shell = (typeof SHELLS)[number]
@@ -9,20 +10,21 @@ const MACHINES = '"${ORLOP_HOME:-${XDG_STATE_HOME:-$HOME/.local/state}/orlop}"/m
 
 /** The script that completes the commands, flags, values and machines of `orlop` in a shell. */
 export function completionScript(shell: Shell, commands: readonly Command[]): string {
-  const help: Command = {
-    ...commands[0]!,
+  const all = [...VERB_COMMANDS, ...commands]
+  const help: Described = {
     name: 'help',
     summary: 'explain a command',
     flags: {},
     operands: { min: 0, max: 1 },
-    actions: commands.map(({ name }) => name),
+    actions: all.map(({ name }) => name),
   }
-  delete help.completes
-  return { bash, zsh, fish }[shell]([...commands, help])
+  return { bash, zsh, fish }[shell]([...all, help])
 }
 
-function flagsOf(command: Command): [string, Flag][] {
-  return Object.entries({ ...command.flags, ...COMMON_FLAGS })
+function flagsOf(command: Described): [string, Flag][] {
+  // The verbs have fleetctl's flags, and so no --quiet.
+  const common = VERB_COMMANDS.includes(command) ? { help: COMMON_FLAGS.help! } : COMMON_FLAGS
+  return Object.entries({ ...command.flags, ...common })
 }
 
 function spellings(name: string, { short }: Flag): string[] {
@@ -37,7 +39,7 @@ function quote(text: string): string {
   return `'${text.replaceAll("'", "'\\''")}'`
 }
 
-function bash(commands: readonly Command[]): string {
+function bash(commands: readonly Described[]): string {
   const cases = commands.map(command => {
     const flags = flagsOf(command)
     const values = flags
@@ -84,7 +86,7 @@ ${cases.join('\n')}
 complete -F _orlop orlop`
 }
 
-function zsh(commands: readonly Command[]): string {
+function zsh(commands: readonly Described[]): string {
   const paths = { files: '_files', folders: '_files -/', machines: '_orlop_machines' }
   const cases = commands.map(command => {
     const specs = flagsOf(command).flatMap(([name, flag]) => {
@@ -129,7 +131,7 @@ ${cases.join('\n')}
 if [[ $funcstack[1] == _orlop ]]; then _orlop "$@"; else compdef _orlop orlop; fi`
 }
 
-function fish(commands: readonly Command[]): string {
+function fish(commands: readonly Described[]): string {
   const text = (words: string) => `'${words.replaceAll(/['\\]/g, '\\$&')}'`
   const lines = commands.flatMap(command => {
     const when = (more = '') => `complete -c orlop -n ${text(`__orlop_in ${command.name}${more}`)}`

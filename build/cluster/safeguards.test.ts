@@ -4,9 +4,9 @@ import { unsetLines } from './safeguards.ts'
 t.test('create says what a cluster lacks to be left alone', async t => {
   t.strictSame(unsetLines(true, 3, { backups: {}, alerts: { to: [] } }), [
     'The data of apps is backed up to another machine. Still unset:',
-    '  an off-site place: orlop cluster fleetctl backups --to s3:https://HOST/BUCKET --kit FILE',
-    '  alerts: orlop cluster fleetctl alerts --to URL',
-    '  a ping that notices a dead cluster: orlop cluster fleetctl alerts --ping URL',
+    '  an off-site place: orlop backups --to s3:https://HOST/BUCKET --kit FILE',
+    '  alerts: orlop alerts --to URL',
+    '  a ping that notices a dead cluster: orlop alerts --ping URL',
   ])
   const all = { backups: { offsite: 'rest:https://host' }, alerts: { to: [{}], ping: {} } }
   t.strictSame(unsetLines(true, 1, all), [])

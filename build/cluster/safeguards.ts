@@ -1,8 +1,6 @@
 import type { AlertsBody } from '#lib/alerts/shapes.ts'
 import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
 
-const FLEETCTL = 'orlop cluster fleetctl'
-
 /** What the cluster has answered. A part is absent if it has not. */
 export interface Safeguards {
   backups?: Pick<BackupsBody, 'offsite'> | undefined
@@ -20,10 +18,10 @@ export function unsetLines(
     !hasExtension && ['backups', 'add backup to the extensions in cluster.yml, and run orlop cluster update'],
     backups?.offsite === undefined && [
       'an off-site place',
-      `${FLEETCTL} backups --to s3:https://HOST/BUCKET --kit FILE`,
+      `orlop backups --to s3:https://HOST/BUCKET --kit FILE`,
     ],
-    !alerts?.to?.length && ['alerts', `${FLEETCTL} alerts --to URL`],
-    alerts?.ping === undefined && ['a ping that notices a dead cluster', `${FLEETCTL} alerts --ping URL`],
+    !alerts?.to?.length && ['alerts', `orlop alerts --to URL`],
+    alerts?.ping === undefined && ['a ping that notices a dead cluster', `orlop alerts --ping URL`],
   ].filter(lack => lack !== false)
   if (lacks.length === 0) return []
   return [

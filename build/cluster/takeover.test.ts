@@ -111,7 +111,7 @@ t.test("remove keeps an app's home, and changes nothing without a majority", asy
   })
   world.backups = { apps: [{ name: 'shop', last: {} }] }
   await t.rejects(remove(await world.session(), 'core-03', SURE), {
-    message: /or move it:\n {4}orlop cluster fleetctl move shop core-01\n/,
+    message: /or move it:\n {4}orlop move shop core-01\n/,
   })
   world.at(2).isDead = true
   await t.rejects(

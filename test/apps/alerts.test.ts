@@ -139,7 +139,9 @@ test('a URL that is down loses nothing, also over a restart of all daemons, and 
   const status = 'run/update_engine/status.json'
   await put(third, status, JSON.stringify({ reason: 'stable.json expired', failingSince: 1 }))
   const what = 'updates have failed for over two days on core-03'
-  t.strictSame(await news(/updates/), [`${what}. stable.json expired: update_engine_client -status`])
+  t.strictSame(await news(/updates/), [
+    `${what}. stable.json expired: fleetctl ssh ${third.id.slice(0, 8)} update_engine_client -status`,
+  ])
   await until(async () => (await alerts()).to[2].failure !== undefined, SOON_MS)
   const pings = hooks.bodies(PING).length
   t.match(await laptop.fleetctl('alerts'), /\(json\): 1 change not delivered: it answers with status 503\n/)

@@ -67,7 +67,7 @@ t.test('a dead home has two troubles, and the rest are effects', async t => {
     'bad | reader: db is down | Its last backup is of 14:15 | fleetctl restore reader',
     'bad | reader: web is down | restarts on core-0: no database | effect',
     'bad | the backup of reader is overdue | no point has been made | fleetctl backups reader | effect',
-    'warn | etcd on core-2 is unreachable | 2 of 3 members serve | etcdctl cluster-health | effect',
+    'warn | etcd on core-2 is unreachable | 2 of 3 members serve | fleetctl ssh 00000000 etcdctl cluster-health | effect',
   ])
   t.strictSame(unseenOf(seen, NOW), [`machine ${idOf(2)}`])
   seen.listing.lockHolders = [idOf(2)]
@@ -95,7 +95,7 @@ t.test('a member of the mesh is missed until it is removed', async t => {
   )
   seen.health.mesh.splice(1, 1)
   t.strictSame(linesOf(seen), [
-    'bad | etcd member m1 is unreachable | 2 of 3 members serve | etcdctl cluster-health',
+    'bad | etcd member m1 is unreachable | 2 of 3 members serve | fleetctl ssh 00000000 etcdctl cluster-health',
   ])
   seen.health = { lockMinutes: {} }
   t.strictSame(unseenOf(seen, NOW), ['mesh', 'etcd', `machine ${idOf(1)}`])
@@ -145,8 +145,8 @@ t.test('etcd, STATE, updates and the lock', async t => {
   t.strictSame(linesOf(seen), [
     'bad | core-0 has lost STATE, and keeps changes only in memory | no disk',
     'bad | core-1 cannot write to STATE | EROFS',
-    'bad | etcd has the alarm NOSPACE | it refuses writes until the alarm is disarmed | ETCDCTL_API=3 etcdctl alarm list',
-    'warn | core-2 has held the reboot lock for over an hour | other machines cannot restart for their updates | locksmithctl status | urgent',
-    'warn | updates have failed for over two days on core-0, core-1 | stable.json expired | update_engine_client -status | urgent',
+    'bad | etcd has the alarm NOSPACE | it refuses writes until the alarm is disarmed | fleetctl ssh 00000000 ETCDCTL_API=3 etcdctl alarm list',
+    'warn | core-2 has held the reboot lock for over an hour | other machines cannot restart for their updates | fleetctl ssh 00000000 locksmithctl status | urgent',
+    'warn | updates have failed for over two days on core-0, core-1 | stable.json expired | fleetctl ssh 00000000 update_engine_client -status | urgent',
   ])
 })

@@ -107,6 +107,8 @@ t.test('wrong advice is found, and so is advice that cannot be judged', async t 
     "'`npm run orlop -- keys rotate`'": /do not fit/,
     "'`npm start --instances 1`'": /npm keeps/,
     "'orlop cluster fleetctl logs'": /do not fit/,
+    "'orlop --local restore'": /do not fit/,
+    "'orlop list-units'": /no command 'list-units'/,
     "'orlop serve token alice'": /--data is missing/,
     "'meshctl remove'": /usage: meshctl remove/,
     "'locksmithctl unlok'": /exit status 2/,

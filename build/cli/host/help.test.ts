@@ -3,6 +3,7 @@
 import t from 'tap'
 import { commandHelp, parseCommandLine } from '../command.ts'
 import { ACTION_PAGES, DELETES } from '../help-texts.ts'
+import { VERBS } from '../verbs.ts'
 import { COMMANDS } from './commands.ts'
 import { help, pageOf } from './help.ts'
 
@@ -69,9 +70,16 @@ t.test('help finds the action, or names the nearest', async t => {
 
 t.test('the overview of orlop has every command in a group', async t => {
   const overview = ask('')
-  for (const { name } of COMMANDS)
-    t.match(overview, new RegExp(`^  ${name} `, 'm'), `${name} is in GROUPS of build/cli/help-texts.ts`)
+  for (const name of [...VERBS, ...COMMANDS.map(command => command.name)])
+    t.match(
+      overview,
+      new RegExp(`^  ${name} `, 'm'),
+      `${name} is in GROUPS of help-texts.ts, or of fleetctl's topics.ts`,
+    )
   t.strictSame(overview.match(/^[a-z ]+(?= \(.*\):$)/gm), [
+    'apps',
+    'data',
+    'machines',
     'servers',
     'virtual machines',
     'images',

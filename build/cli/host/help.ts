@@ -2,6 +2,7 @@ import { isPackage } from '../../place.ts'
 import { type Command, commandHelp, suggest, UsageError } from '../command.ts'
 import { actionIn } from '../help-page.ts'
 import { ACTION_PAGES, GROUPS } from '../help-texts.ts'
+import { VERB_COMMANDS, VERB_GROUPS } from '../help-verbs.ts'
 import { COMMANDS } from './commands.ts'
 
 /**
@@ -25,9 +26,14 @@ export function pageOf(command: Command, words: string[]): string {
   return commandHelp(command, actionIn(command, words))
 }
 
+function groupLines({ title, about, names }: (typeof GROUPS)[number]): string[] {
+  return ['', `${title} (${about}):`, ...names.flatMap(rowsOf)]
+}
+
 /** The actions of `cluster` are the commands for servers, so the overview lists each. */
 function rowsOf(name: string): string[] {
-  if (name !== 'cluster') return [row(name, COMMANDS.find(command => command.name === name)!.summary)]
+  if (name !== 'cluster')
+    return [row(name, [...VERB_COMMANDS, ...COMMANDS].find(command => command.name === name)!.summary)]
   return Object.entries(ACTION_PAGES.cluster!).map(([action, { summary }]) =>
     row(`cluster ${action}`, summary),
   )
@@ -42,12 +48,17 @@ function overview(call: string): string {
     'orlop: runs apps on a cluster of Orlop, a minimal operating system for containers, and builds that system',
     '',
     `usage: orlop COMMAND [OPTION]...${call === 'orlop' ? '' : ` (here: ${call} COMMAND …)`}`,
-    ...GROUPS.flatMap(({ title, about, names }) => ['', `${title} (${about}):`, ...names.flatMap(rowsOf)]),
+    ...VERB_GROUPS.flatMap(groupLines),
+    '',
+    'These act on the cluster of --cluster DIR, else of ORLOP_CLUSTER, else of cluster/ here or above, else on the virtual',
+    'machines, which --local also chooses. For systemd units of your own, see `orlop cluster fleetctl help`.',
+    ...GROUPS.flatMap(groupLines),
     '',
     '`orlop help COMMAND [ACTION]` shows its options and examples, and says what it deletes.',
     'Results go to stdout, progress and errors to stderr. Exit status: 0 done, 1 failed, 2 wrong usage.',
     '',
     'environment:',
+    "  ORLOP_CLUSTER    the cluster's folder (default: cluster/ here or above, up to the top of the git repository)",
     '  ORLOP_CACHE      downloads and intermediate results (default: ~/.cache/orlop)',
     '  ORLOP_CACHE_MAX  the size to which builds prune the cache, or off (default: 5G)',
     `  ORLOP_OUT        finished images (default: out/ ${isPackage ? 'in the current folder' : 'in the checkout'})`,

@@ -26,15 +26,13 @@ export function whyHome(
   other: Machine | undefined,
 ): string[] {
   if (apps === undefined || unreadable.length > 0)
-    return [
-      `cannot tell which apps have data on ${machine.name}; see \`orlop cluster fleetctl apps\`, or add --lose-data`,
-    ]
+    return [`cannot tell which apps have data on ${machine.name}; see \`orlop apps\`, or add --lose-data`]
   return apps
     .filter(({ home }) => home?.id === machine.machineId)
     .map(app => {
       const name = printable(app.name)
       if (other === undefined)
-        return `${machine.name} has the data of ${name}. Add --lose-data, or save it first:${typed([`stop ${name}`, `export ${name} > ${name}.tar`])}`
+        return `${machine.name} has the data of ${name}. Add --lose-data, or save it first:${typed([`orlop stop ${name}`, `orlop export ${name} > ${name}.tar`])}`
       const hasPoint =
         backups?.apps.some(({ name, last }) => name === app.name && last !== undefined) === true
       return `${machine.name} has the data of ${name}. Add --lose-data, or move it:${typed(stepsOff(app, other.name, hasPoint))}`
@@ -42,7 +40,7 @@ export function whyHome(
 }
 
 function typed(steps: readonly string[]): string {
-  return `${steps.map(step => `\n    orlop cluster fleetctl ${step}`).join('')}\n `
+  return `${steps.map(step => `\n    ${step}`).join('')}\n `
 }
 
 /** `homeLine` names the apps whose data `--lose-data` gives up. */
@@ -55,20 +53,22 @@ export function homeLine({ apps = [] }: Partial<AppsBody>, { name, machineId }: 
 export function offsiteLine({ apps, backups }: Partial<AppsBody>): string {
   return apps !== undefined && backups?.offsite === undefined
     ? 'No backups are off-site, so nothing can be restored.'
-    : 'Only backups off-site stay, and only their kit restores them. `orlop cluster fleetctl backups --kit FILE` writes it.'
+    : 'Only backups off-site stay, and only their kit restores them. `orlop backups --kit FILE` writes it.'
 }
 
 /** `stepsOff` returns the commands that give an app another home. Only a deployed one can be moved. */
 function stepsOff({ name, home, phase }: AppBody, other: string, hasPoint: boolean): string[] {
   const app = printable(name)
-  const deploy = `deploy -p ${app} --home ${other}`
-  if (!home!.isUp) return [hasPoint ? `restore ${app}` : `${deploy} --restore BACKUP.tar FILE`]
-  if (hasPoint && phase !== 'removed') return [`move ${app} ${other}`]
+  if (!home!.isUp)
+    return [
+      hasPoint ? `orlop restore ${app}` : `orlop deploy -p ${app} --home ${other} --restore BACKUP.tar FILE`,
+    ]
+  if (hasPoint && phase !== 'removed') return [`orlop move ${app} ${other}`]
   return [
-    `stop ${app}`,
-    `export ${app} > ${app}.tar`,
-    `undeploy ${app}`,
-    `${deploy} --restore ${app}.tar FILE`,
+    `orlop stop ${app}`,
+    `orlop export ${app} > ${app}.tar`,
+    `orlop undeploy ${app}`,
+    `orlop deploy -p ${app} --home ${other} --restore ${app}.tar FILE`,
   ]
 }
 
@@ -78,7 +78,5 @@ export function pointsLine({ backups }: Partial<AppsBody>, { name, machineId }: 
   if (apps.length === 0) return []
   const names = printable(apps.map(app => app.name).join(', '))
   const fate = backups!.offsite === undefined ? 'THEY ARE LOST' : 'Those off-site stay'
-  return [
-    `${name} has the backups of ${names}. ${fate}; \`orlop cluster fleetctl backups --on MACHINE\` moves them first.`,
-  ]
+  return [`${name} has the backups of ${names}. ${fate}; \`orlop backups --on MACHINE\` moves them first.`]
 }

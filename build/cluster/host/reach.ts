@@ -94,8 +94,7 @@ export async function deploy(session: Session, words: readonly string[]): Promis
     const busy = jsonOf<AppsBody>(await shell.run(APPS))?.apps?.find(({ phase }) => BUSY.includes(phase))
     return busy === undefined ? { value: undefined } : { why: printable(busy.name) }
   }
-  const late = (app: string) =>
-    new UserError(`${app} is still rolling out`, `see \`orlop cluster fleetctl apps ${app}\``)
+  const late = (app: string) => new UserError(`${app} is still rolling out`, `see \`orlop apps ${app}\``)
   await shown(session, 'Waiting until no app rolls out', () => until(session, ROLLOUT_MS_MAX, look, late))
   return await fleetctl(session, ['deploy', '--yes', ...words])
 }

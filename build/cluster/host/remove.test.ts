@@ -32,7 +32,7 @@ t.test('the plan says what is lost', async t => {
   t.strictSame(await dryRun(t, rig, 'remove core-03'), [
     'core-03 is drained, shut out and reset: ALL ITS DATA IS DELETED.',
     'etcd then has one member, and no failover. The mesh gets a new secret.',
-    'core-03 has the backups of shop. THEY ARE LOST; `orlop cluster fleetctl backups --on MACHINE` moves them first.',
+    'core-03 has the backups of shop. THEY ARE LOST; `orlop backups --on MACHINE` moves them first.',
     'Delete the DNS records for 203.0.113.3 first, or visitors are sent there.',
   ])
 })

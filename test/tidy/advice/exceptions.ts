@@ -10,7 +10,6 @@ export function fillingsOf(path: string, expression: string): readonly string[] 
 export const FILLINGS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'build/cli/host/push.ts': { words: ['-from=/var/tmp/release -target=1.0.0 -retry'] },
   'build/cli/host/pxe.ts': { flags: ['--version 1.0.0 --arch arm64 --variant minimal'] },
-  'build/cluster/host/homes.ts': { step: ['stop shop', 'export shop > shop.tar', 'move shop core-02'] },
   'build/cluster/host/rekey.ts': { command: ['rekey', 'apply --rotate'] },
   'daemons/etcdctl/v3/host/commands/snapshot.ts': { 'command.name': ['status FILE', 'restore FILE'] },
 }

@@ -7,6 +7,7 @@ import { asksForHelp, parseCommandLine } from '../../../build/cli/command.ts'
 import { ACTION_PAGES } from '../../../build/cli/help-texts.ts'
 import { COMMANDS as ORLOP } from '../../../build/cli/host/commands.ts'
 import { help } from '../../../build/cli/host/help.ts'
+import { splitChoice, VERBS } from '../../../build/cli/verbs.ts'
 import { readSettings as readCloudinit } from '../../../daemons/cloudinit/cloudinit-flags.ts'
 import { COMMANDS as ETCDCTL_V2, runProgram as runEtcdctlV2 } from '../../../daemons/etcdctl/host/program.ts'
 import { ETCDCTL } from '../../../daemons/etcdctl/v3/host/program.ts'
@@ -110,9 +111,19 @@ for (const commands of [ETCDCTL_V2, ETCDCTL.commands, ETCDUTL.commands] as (read
 })[])[])
   disarm(commands, ({ operands = '' }, { words }: Call) => countOperands(operands, words))
 
-const fleetctl = through(runFleetctl)
+/** On a laptop it also takes the flags that choose a cluster. */
+const fleetctl = through((words, io) =>
+  runFleetctl(
+    words.filter((word, at) => !/^--(local|cluster)$/.test(word) && words[at - 1] !== '--cluster'),
+    io,
+  ),
+)
 
-async function orlop([name = '', ...words]: string[]): Promise<unknown> {
+async function orlop(line: string[]): Promise<unknown> {
+  const { choice, rest } = splitChoice(line)
+  const [name = '', ...words] = rest
+  if (VERBS.includes(name) || (name === 'help' && VERBS.includes(words[0]!))) return await fleetctl(line)
+  if (choice.length > 0 && name !== 'cluster') throw new Refusal(`${choice[0]} does not apply to ${name}`)
   const find = (word: string) => {
     const found = ORLOP.find(command => command.name === word)
     if (found === undefined) throw new Refusal(`orlop has no command '${word}'`)

@@ -92,7 +92,7 @@ t.test('the plan lists what returns, and no secret', async t => {
       'The backups of all apps get --every off.',
       'The backups of shop get --skip volume shop_db.',
       'the logins for r.test stay behind: revoke them, and run fleetctl login with new ones',
-      'the URLs of alerts stay behind: revoke them, and run fleetctl alerts --to with new ones',
+      'the URLs of alerts stay behind: revoke them, and run fleetctl alerts --to URL with new ones',
       'the certificates and the ACME account stay behind, and new ones are ordered: have the old ones revoked',
     ],
   )
