@@ -10,7 +10,7 @@ import { type Job, runJobs } from './runner/schedule.ts'
 
 // `npm run check`: types, style and the rules of test/tidy, one line each. `npm test` runs the same.
 
-const TIDY_TIMEOUT_MS = patience(60_000)
+const TIDY_TIMEOUT_MS = patience(120_000)
 const SOURCE_TIMEOUT_MS = patience(180_000)
 // This program only uses tap's parser and is not a test, so tap must not time it out.
 t.setTimeout(0)

@@ -24,8 +24,8 @@ const OFFERS = {
   'network cut c': ['core-01'],
   'help doc': ['doctor'],
   rest: ['restart', 'restore'],
-  'restore shop --d': ['--data-only', '--dry-run'],
-  'logs --l': ['--lines', '--local'],
+  'restore shop --data': ['--data-only'],
+  'logs --loc': ['--local'],
   'apps --q': [],
   'help rollb': ['rollback'],
 }

@@ -140,7 +140,7 @@ test('a URL that is down loses nothing, also over a restart of all daemons, and 
   await put(third, status, JSON.stringify({ reason: 'stable.json expired', failingSince: 1 }))
   const what = 'updates have failed for over two days on core-03'
   t.strictSame(await news(/updates/), [
-    `${what}. stable.json expired: fleetctl ssh ${third.id.slice(0, 8)} update_engine_client -status`,
+    `${what}. stable.json expired: fleetctl ssh ${third.fleet.id.slice(0, 8)} update_engine_client -status`,
   ])
   await until(async () => (await alerts()).to[2].failure !== undefined, SOON_MS)
   const pings = hooks.bodies(PING).length

@@ -5,7 +5,7 @@ import t from 'tap'
 import { FILLINGS, fillingsOf, NO_ADVICE } from './advice/exceptions.ts'
 import { type Advice, adviceIn } from './advice/find.ts'
 import { PROGRAMS, whyRefused } from './advice/judge.ts'
-import { textsOf } from './advice/texts.ts'
+import { type Text, textsOf } from './advice/texts.ts'
 import { listSources, type Source } from './sources.ts'
 
 const PRODUCT = /^(build|daemons|update-engine|image)\/(?!.*\.(test\.ts|md|json|service|timer|path|conf)$)/
@@ -23,10 +23,26 @@ interface Found extends Advice {
   place: string
 }
 
+/** Two tests read the same files. */
+const read = new Map<Source, Text[]>()
+
+function textsIn(source: Source): Text[] {
+  if (!read.has(source))
+    read.set(
+      source,
+      textsOf(source, expression => fillingsOf(source.path, expression)),
+    )
+  return read.get(source)!
+}
+
 function collect(sources: readonly Source[], programs: readonly string[]): Found[] {
-  const found = sources.flatMap(({ path, text }) =>
-    textsOf({ path, text }, expression => fillingsOf(path, expression)).flatMap(one =>
-      adviceIn(one.text, programs).map(advice => ({ ...advice, path, place: `${path}:${one.line}` })),
+  const found = sources.flatMap(source =>
+    textsIn(source).flatMap(one =>
+      adviceIn(one.text, programs).map(advice => ({
+        ...advice,
+        path: source.path,
+        place: `${source.path}:${one.line}`,
+      })),
     ),
   )
   return [...new Map(found.map(one => [`${one.place} ${one.text}`, one])).values()]

@@ -8,6 +8,10 @@ export function fillingsOf(path: string, expression: string): readonly string[] 
 }
 
 export const FILLINGS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
+  'build/cli/host/choice.ts': { command: ['cluster status', 'cluster remove NAME', 'apps'] },
+  'build/cli/host/verbs.ts': { other: ['up', 'halt', 'reload'], name: ['list-units'] },
+  'daemons/fleetctl/commands/app-or-units.ts': { name: ['start', 'stop', 'restart'] },
+  'daemons/fleetctl/apps/host/forward.ts': { words: ['shop db'] },
   'build/cli/host/push.ts': { words: ['-from=/var/tmp/release -target=1.0.0 -retry'] },
   'build/cli/host/pxe.ts': { flags: ['--version 1.0.0 --arch arm64 --variant minimal'] },
   'build/cluster/host/rekey.ts': { command: ['rekey', 'apply --rotate'] },
@@ -19,12 +23,14 @@ export const NO_ADVICE: Readonly<Record<string, readonly string[]>> = {
   // The frames of help and usage lines. Their commands come from the program's own table.
   'build/cli/command.ts': ['orlop §'],
   'build/cli/help-page.ts': ['orlop §'],
-  'build/cli/host/cluster.ts': ['orlop cluster § §'],
-  'build/cli/host/help.ts': ['orlop COMMAND', 'orlop help COMMAND'],
-  'daemons/etcdctl/help.ts': ['etcdctl -', 'etcdctl command', 'etcdctl help command'],
+  'build/cli/host/help.ts': ['orlop COMMAND'],
+  'daemons/etcdctl/help.ts': ['etcdctl -', 'etcdctl command'],
   'daemons/etcdctl/host/program.ts': ['etcdctl §'],
-  'daemons/fleetctl/help.ts': ['fleetctl - ', 'fleetctl <command>', 'fleetctl help <command>'],
+  'daemons/fleetctl/apps/host/exec.ts': ['fleetctl §'],
+  'daemons/fleetctl/help.ts': ['fleetctl - ', 'fleetctl <command>', 'fleetctl §'],
   'daemons/mesh/ctl/program.ts': ['meshctl COMMAND', 'meshctl §'],
+  // The user's own command, with the words that it lacked.
+  'build/cli/host/program.ts': ['npm run orlop -- §', 'npm run orlop -- cluster §'],
   // A program as the subject or object of a sentence, or before its version.
   'build/bundle/host/fleetctl.ts': ['fleetctl needs Node'],
   'build/cli/host/version.ts': ['orlop §'],
@@ -45,6 +51,7 @@ export const NO_ADVICE: Readonly<Record<string, readonly string[]>> = {
   'build/cli/calling.ts': ['orlop --'],
   'build/cli/completion.ts': ['orlop -'],
   'build/cli/help-texts.ts': ['fleetctl halt'],
+  'build/cli/orlop.mjs': ['fleetctl console'],
   'build/disk/uuid.ts': ['orlop uuid'],
   'build/fs/host/erofs.ts': ['orlop verity'],
   'build/rootfs/components.ts': ['orlop binary', 'orlop files'],

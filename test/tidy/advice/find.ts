@@ -13,8 +13,8 @@ export interface Advice {
 
 /** In a sentence, a command without quotes ends before the first of these words. Any other word counts as an operand. */
 const PROSE = new Set(
-  `a also and are as at brings by can deletes does ends exited finds first for from gives goes has if in installs instead is it
-  lets lists makes moves must names needs of on or printed prints puts removes replaces restores say says shows starts stops takes
+  `a against also and are as at brings by can deletes does ends exited finds first for from gives goes has if in installs instead is it
+  lets lists makes moves must names needs of on or printed prints puts reads removes replaces restores say says shows starts stops takes
   tells the then there to tries undoes until was when which will with without writes`.split(/\s+/),
 )
 
@@ -36,7 +36,9 @@ export function adviceIn(text: string, programs: readonly string[]): Advice[] {
     if (verb !== undefined && words[0] !== undefined && words.shift() !== '--')
       words.splice(0, Infinity, '--npm keeps flags before --')
     if (verb !== undefined) words.unshift(verb)
-    if (words.length === 0) continue
+    // The frame of a usage line gets its words from the program's own table.
+    if (words.length === 0 || (before.endsWith('usage: ') && words.slice(0, 2).includes(HOLE))) continue
+    if (words.at(-2) === 'help' && /^(COMMAND|<?command>?|§)$/.test(words.at(-1)!)) words.pop()
     const program = /^np[mx] /.test(name) ? 'orlop' : name
     found.push({ program, words, text: name + rest, before })
   }
@@ -51,8 +53,9 @@ function restOf(before: string, after: string): string {
     quote !== undefined && after.includes(quote) ? after.slice(0, after.indexOf(quote)) : undefined
   const line = withoutOptional(quoted ?? after)
   // The blanks and signs inside an operand's quotes end nothing, and neither do the dots of `NAME...` or of a target `.`.
-  const masked = line.replaceAll(/(?<= )(?:'[^'\n]*'|"[^"\n]*")|\.\.\.|(?<= )\.(?=\s|$)/g, one =>
-    '_'.repeat(one.length),
+  const masked = line.replaceAll(
+    /(?<= )(?:'[^'\n]*'|"[^"\n]*")|\.\.\.|(?<=[ /])\.(?=\s|$)/g,
+    one => '_'.repeat(one.length),
   )
   const cut = line.slice(0, END.exec(masked)?.index)
   if (quoted !== undefined) return cut

@@ -57,7 +57,7 @@ function countOperands(usage: string, operands: readonly string[]): void {
     .replaceAll(/\[-[^[\]]*(\[[^[\]]*\]\S*)?\](\.\.\.)?|--[\w-]+( [A-Z]+| <\w+>)?/g, '')
     .split(' | ')
     .some(form => {
-      const count = (text: string) => text.match(/<[^>]*>|[^\s[\].]+/g)?.length ?? 0
+      const count = (text: string) => text.replaceAll(/[[\]]/g, '').match(/<[^>]*>|[^\s.]+/g)?.length ?? 0
       const [min, max] = [count(form.replace(/\[.*\]/, '')), form.includes('...') ? Infinity : count(form)]
       return operands.length >= min && operands.length <= max
     })
