@@ -53,9 +53,8 @@ function restOf(before: string, after: string): string {
     quote !== undefined && after.includes(quote) ? after.slice(0, after.indexOf(quote)) : undefined
   const line = withoutOptional(quoted ?? after)
   // The blanks and signs inside an operand's quotes end nothing, and neither do the dots of `NAME...` or of a target `.`.
-  const masked = line.replaceAll(
-    /(?<= )(?:'[^'\n]*'|"[^"\n]*")|\.\.\.|(?<=[ /])\.(?=\s|$)/g,
-    one => '_'.repeat(one.length),
+  const masked = line.replaceAll(/(?<= )(?:'[^'\n]*'|"[^"\n]*")|\.\.\.|(?<=[ /])\.(?=\s|$)/g, one =>
+    '_'.repeat(one.length),
   )
   const cut = line.slice(0, END.exec(masked)?.index)
   if (quoted !== undefined) return cut

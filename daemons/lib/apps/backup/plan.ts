@@ -209,8 +209,7 @@ function refusalsOf({ app, apps, view, home }: Scene, revision: Revision, keys: 
         // Apps may share a path like /etc/letsencrypt. The new home decides whether they have done so.
         .filter(key => !isAppPath(key) && head.made.some(other => overlaps(other, key)))
         .map(
-          key =>
-            `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export ${app.name} FILE`,
+          key => `${key} is also data of ${name} on ${head.home!.name}. Copy it by fleetctl export APP FILE`,
         ),
     )
   const metadata = view.machines.get(home.id)?.metadata ?? {}
