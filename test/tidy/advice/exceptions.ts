@@ -30,6 +30,7 @@ export const NO_ADVICE: Readonly<Record<string, readonly string[]>> = {
   'daemons/fleetctl/help.ts': ['fleetctl - ', 'fleetctl <command>', 'fleetctl §'],
   'daemons/mesh/ctl/program.ts': ['meshctl COMMAND', 'meshctl §'],
   // The user's own command, with the words that it lacked.
+  'build/cli/verbs.ts': ['fleetctl §§'],
   'build/cli/host/program.ts': ['npm run orlop -- §', 'npm run orlop -- cluster §'],
   // A program as the subject or object of a sentence, or before its version.
   'build/bundle/host/fleetctl.ts': ['fleetctl needs Node'],
