@@ -130,6 +130,7 @@ const CHANGES: Record<string, Record<string, RegExp | null>> = {
   restore: { shop: null },
   move: { 'shop core-01': null },
   recover: { 'shop.kit': null },
+  maintenance: { 'shop off': /^shop is not in maintenance\n$/ },
   cp: { 'shop up.service web:/etc': /^To copy: up.service, to \/etc in shop.web.r2.1 on core-01\n$/ },
   alerts: { '--name shop': /name in messages is to be "shop"/ },
 }

@@ -307,6 +307,7 @@ export const LISTED: readonly Listed[] = [
   ...Object.entries({
     certificates: 60,
     daily: 60,
+    maintenance: 50,
     images: 70,
     alerts: 130,
     fixes: 60,

@@ -12,6 +12,7 @@ import { keepLoginWarning } from '../api/host/fixes.ts'
 import { journalRoute } from '../api/host/journal.ts'
 import { logRoutes } from '../api/host/logs.ts'
 import { machineRoutes, readVersion } from '../api/host/machine.ts'
+import { maintenanceRoute } from '../api/host/maintenance.ts'
 import { oneOffRoutes } from '../api/host/one-off.ts'
 import { ApiServer } from '../api/host/server.ts'
 import { Sites, siteRoutes } from '../api/host/sites.ts'
@@ -77,7 +78,7 @@ export async function runDaemon(
   const watchers = [alerts, backups]
   const server = new ApiServer(
     [
-      ...appRoutes(parts),
+      ...appRoutes(parts).concat(maintenanceRoute(parts)),
       ...alerts.routes,
       ...backups.routes,
       ...drainRoutes({ store, fleet, ingress, restart }),

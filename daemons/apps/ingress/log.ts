@@ -27,6 +27,7 @@ const OTHER_PROTOCOL =
 const CAUSES = [
   ['--', 'served'],
   ['LRredirect', 'redirected'],
+  ['LRmaintenance', 'the app is in maintenance'],
   ['LR', 'redirected to HTTPS'],
   ['PRunknown', 'no app has this address'],
   ['PRlimit', 'the address has more connections or requests than CONNECTIONS_PER_ADDRESS allows'],

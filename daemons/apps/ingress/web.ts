@@ -5,6 +5,7 @@ import type { Wants } from '#lib/apps/ingress/wants.ts'
 import { DIRECT_VISITOR, FORWARDING_HEADERS, trustRules } from './forwarded.ts'
 import { ROUTE_LIMIT } from './limits.ts'
 import { routeLog, UNKNOWN_LOG } from './log.ts'
+import { maintenanceRules, maintenanceSections } from './maintenance.ts'
 import { addressRules, COMPRESSION, passwordRules, redirectRules } from './rules.ts'
 import { HELD, serversName, serversOf } from './servers.ts'
 import { type Keep, word } from './words.ts'
@@ -52,6 +53,7 @@ export function webSections(
       "http-request deny status 404 content-type text/plain string 'No app has this address.'",
     ],
     ...new Map(routes.map(route => [backendName(route), backendOf(route, keep)])).values(),
+    ...maintenanceSections(routes),
   ]
 }
 
@@ -120,6 +122,7 @@ function backendOf(route: Route, keep: Keep): string[] {
   if (redirect !== undefined) return [...entry, ...redirectRules(redirect)]
   return [
     ...entry,
+    ...maintenanceRules(route, keep),
     ...(route.isCompressed ? COMPRESSION : []),
     ...FORWARDING_HEADERS,
     `http-error status 503 content-type text/plain string 'This service is not available just now.' hdr Retry-After ${RETRY_AFTER_SECONDS} hdr Cache-Control no-store`,

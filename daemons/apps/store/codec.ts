@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto'
 import { gunzipSync, gzipSync } from 'node:zlib'
 import type { Head, Phase } from '#lib/apps/head.ts'
+import { whyNoPage } from '#lib/apps/ingress/maintenance.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
 
@@ -58,6 +59,16 @@ export function decodeHead(text: string): { head: Head; kept: string[] } {
   // The notes only inform, so damaged ones must not make an app unreadable.
   const { notes } = head.work ?? {}
   if (!Array.isArray(notes) || !notes.every(note => Number.isSafeInteger(note?.minutes))) delete head.work
+  // Nor must a damaged page. The app then stays closed, with the proxy's own.
+  if (head.maintenance !== undefined) {
+    const { since, by, page } = head.maintenance ?? {}
+    const isGood = typeof page === 'string' && whyNoPage(page) === undefined
+    head.maintenance = {
+      since: Number(since) || 0,
+      by: typeof by === 'string' ? by : '',
+      ...(isGood && { page }),
+    }
+  }
   return { head, kept }
 }
 

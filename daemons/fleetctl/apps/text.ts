@@ -17,6 +17,7 @@ import type {
 } from '#lib/apps/shapes.ts'
 import { PORT_CLOSED, UNHEALTHY } from '#lib/apps/status/lines.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
+import { maintenanceLines } from './maintenance.ts'
 import { lastExitText, memoryText, restartsOf } from './past.ts'
 import { changeLines, historyLines } from './revisions.ts'
 
@@ -203,6 +204,7 @@ export function entranceLines(app: AppBody, now: number): string[] {
       return `${urlOf(route)} -> ${toText(route)}${rulesText(route)}${certificate ? `, certificate: ${certificateText(certificate, now)}` : ''}`
     }),
     ...(ingress === undefined ? [] : proxyLines(ingress)),
+    ...maintenanceLines(app, now),
   ]
 }
 
@@ -235,7 +237,11 @@ function spanText(ms: number): string {
   return minutes > 120 ? `${Math.floor(minutes / 60)} hours` : `${minutes} min`
 }
 
-function stateOf({ phase, services, waiting, ingress }: AppBody): string {
+function stateOf(app: AppBody): string {
+  return phaseOf(app) + (app.maintenance ? ', in MAINTENANCE' : '')
+}
+
+function phaseOf({ phase, services, waiting, ingress }: AppBody): string {
   if (phase === 'removed') return 'removed, its data is kept'
   if (phase !== 'running' && phase !== 'failed')
     return waiting === '' ? phase : `${phase}, waits for ${waiting}`

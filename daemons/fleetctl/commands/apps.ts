@@ -8,6 +8,7 @@ import { DRAIN_COMMANDS } from './apps-drain.ts'
 import { flag, list, YES } from './apps-flags.ts'
 import { LOGIN_COMMANDS } from './apps-logins.ts'
 import { LOGS_COMMAND } from './apps-logs.ts'
+import { MAINTENANCE_COMMAND } from './apps-maintenance.ts'
 import { REACH_COMMANDS } from './apps-reach.ts'
 import { ROUTE_FLAGS } from './apps-routes.ts'
 import { SSH_PORT } from './there.ts'
@@ -140,6 +141,7 @@ fleetctl rollback shop 3`,
   ...ALERT_COMMANDS,
   ...BACKUP_COMMANDS,
   ...REACH_COMMANDS,
+  MAINTENANCE_COMMAND,
   {
     name: 'exec',
     effect: 'runs',

@@ -27,12 +27,14 @@ export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
     phase === 'removed'
       ? 'removed, its data is kept'
       : `revision ${target}, ${phase}${record && `, ${record}`}`
-  const calm = move !== undefined ? 'moving' : phase === 'removed' ? 'idle' : 'good'
+  const calm = move !== undefined || app.maintenance ? 'moving' : phase === 'removed' ? 'idle' : 'good'
   const urls = allRoutes(app).map(urlOf)
   return {
     name,
     level: troubles.toSorted(byLevel)[0]?.level ?? calm,
-    state: move === undefined ? rest : `${move}${waiting && `, waits for ${waiting}`}`,
+    state:
+      (app.maintenance ? 'in maintenance, ' : '') +
+      (move === undefined ? rest : `${move}${waiting && `, waits for ${waiting}`}`),
     links: [
       // No browser can open a wildcard.
       ...urls.map(url => ({ text: url, ...(!url.includes('*') && { url }) })),

@@ -74,6 +74,7 @@ function verdictOf(
   ].join(', ')
   const [move] = [
     ...apps.flatMap(app => (moveOf(app) === undefined ? [] : `${app.name} is ${moveOf(app)}`)),
+    ...apps.flatMap(({ name, maintenance }) => (maintenance ? `${name} is in maintenance` : [])),
     ...units.flatMap(({ name, level, state }) => (level === 'moving' ? `${name} is ${state}` : [])),
     // An update may wait for days for its window, so only a machine's turn counts.
     ...(update?.turn.map(name => `${name} restarts into ${update.version}`) ?? []),

@@ -54,6 +54,17 @@ export interface Head {
   earlierPoint?: string
   /** The leader's notes on slow work. They hold only while `during` is the `Timers.keyOf` of this head. */
   work?: { during: string; notes: WorkNote[] }
+  /** The app's routes answer 503. It is of no revision, and ends when the app is undeployed. */
+  maintenance?: Maintenance
+}
+
+export interface Maintenance {
+  /** In milliseconds since 1970. */
+  since: number
+  /** `USER@HOST`, as the client says. */
+  by: string
+  /** HTML; absent for the proxy's own. */
+  page?: string
 }
 
 /** `Work` is a job that runs, a container that is being created or stops, or the leader's `Task`, which has no unit. */

@@ -20,6 +20,7 @@ import type { Deployed, ImageFacts, Port, Route } from './revision.ts'
  *   POST   /v1/apps/APP/rollback-plan     RollbackBody, RollbackPlan
  *   POST   /v1/apps/APP/planned-rollback  RollbackBody with `plan`, AppBody; 409 if the plan would now be another
  *   POST   /v1/apps/APP/again             AgainBody, AppBody
+ *   POST   /v1/apps/APP/maintenance       MaintenanceOrder, AppBody
  *   POST   /v1/apps/APP/run               RunBody, lines to OneOffBody
  *   DELETE /v1/apps/APP[?data=delete]     AppBody
  *   GET    /v1/apps/APP/export[?live=1]   a tar, from the home
@@ -237,6 +238,9 @@ export interface AppBody {
   ruledRoutes?: Route[]
   /** Absent if the app has no port and no route. */
   ingress?: IngressBody
+  maintenance?: { since: number; by: string; hasPage: boolean }
+  /** The machines whose proxy has yet to follow the last switch of `maintenance`, to on or to off. */
+  laggingProxies?: string[]
 }
 
 /** `Published` is a port of an app, or a range of them. */

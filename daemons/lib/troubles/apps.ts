@@ -6,6 +6,7 @@ import { summaryOf } from '../apps/rollout/failure.ts'
 import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
 import { causeOf } from '../apps/status/cause.ts'
 import { workText } from '../apps/status/work.ts'
+import { maintenanceTroubles } from './maintenance.ts'
 import type { AlertHints, Dot, Level, Trouble } from './shapes.ts'
 import { byLevel, clockText } from './words.ts'
 
@@ -65,7 +66,13 @@ export function appTroubles(app: AppBody, now: number, backupAt?: number): Troub
       },
     ]
   })
-  return [...failureOf(app), ...short, ...slowTroubles(app), ...ingressTroubles(app, now)]
+  return [
+    ...failureOf(app),
+    ...short,
+    ...slowTroubles(app),
+    ...ingressTroubles(app, now),
+    ...maintenanceTroubles(app, now),
+  ]
 }
 
 /** `serviceState` judges a service and each of its instances. */

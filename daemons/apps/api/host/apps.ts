@@ -297,7 +297,8 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
   return describe(parts, await existing(parts, name), await fleet.look())
 }
 
-async function change(
+/** `change` rewrites an app's head, and describes the app. */
+export async function change(
   parts: Parts,
   name: string,
   headOf: (app: AppState, view: FleetView) => Head,

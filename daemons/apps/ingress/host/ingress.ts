@@ -1,5 +1,6 @@
 import { type Absence, heldServices, withHolds } from '#lib/apps/drain/holds.ts'
 import type { ProxyBody } from '#lib/apps/drain/shapes.ts'
+import { marksOf, withMaintenance } from '#lib/apps/ingress/maintenance.ts'
 import {
   decodeRecord,
   encodeRecord,
@@ -161,7 +162,7 @@ export class Ingress {
     const apps = store.apps()
     if (apps === undefined || !this.#certificates.folder.isFresh) return undefined
     this.#apps = new Map([...[...this.#apps].filter(([name]) => store.unreadable().has(name)), ...apps])
-    return wantsOf(this.#apps.values())
+    return withMaintenance(wantsOf(this.#apps.values()), this.#apps)
   }
 
   async #serve(): Promise<void> {
@@ -178,7 +179,12 @@ export class Ingress {
     const hasAuthority = wants.hosts.values().some(source => 'url' in source)
     const thumbprint = (hasAuthority && account?.thumbprint) || ''
     const { held, isDrained } = this.#around
-    const report = await this.proxy.serve(withHolds(wants, held), new Map(pems), thumbprint, isDrained)
+    const served = await this.proxy.serve(withHolds(wants, held), new Map(pems), thumbprint, isDrained)
+    // A proxy that has refused a configuration goes on with the last.
+    const report = {
+      ...served,
+      maintenance: served.failure ? (this.#report.maintenance ?? {}) : marksOf(wants),
+    }
     this.#state = stateOf(wants, report)
     if (report.failure !== '' && report.failure !== this.#report.failure) log(`ingress: ${report.failure}`)
     this.#report = report

@@ -26,6 +26,7 @@ const RUNS: Readonly<Record<string, Run>> = {
   exec,
   run: runOnce,
   'port-forward': async (context, appd) => (await import('./forward.ts')).portForward(context, appd),
+  maintenance: async (context, appd) => (await import('./maintenance.ts')).maintenance(context, appd),
   cp: async (context, appd) => (await import('./copy.ts')).copy(context, appd),
   start: control('start'),
   stop: control('stop'),

@@ -15,6 +15,8 @@ export interface ProxyReport {
   failure: string
   /** It follows `ProxyChoices` and the protocols of routes. A machine of an earlier release lacks this field. */
   knowsChoices?: boolean
+  /** By each app that it holds in maintenance, a hash of the page. A machine of an earlier release lacks this field. */
+  maintenance?: Record<string, string>
   /** It serves `ruledRoutes`, and compresses. */
   knowsRules?: boolean
 }

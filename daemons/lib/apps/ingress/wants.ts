@@ -1,5 +1,6 @@
 // The ports, routes and certificates that apps ask of the proxies: docs/protocols/apps-ingress.md.
 
+import type { Maintenance } from '../head.ts'
 import type { Guard, Port, ProxyChoices, Revision, Route } from '../revision.ts'
 import type { AppState } from '../rollout/view.ts'
 import type { Deploys } from './records.ts'
@@ -18,6 +19,7 @@ export interface Destination extends Way, ProxyChoices {
   successor?: Way
   /** Requests wait, because the app's home restarts. */
   isHeld?: boolean
+  maintenance?: Maintenance
 }
 
 type Source = { pem: string } | { url: string; deploys?: Deploys }

@@ -66,6 +66,8 @@ export function headForDeploy(
   const reason = busyReason(app)
   if (reason !== undefined) throw new UserError(reason)
   const { failure, point, earlierPoint: earliest, ...head } = settled(app?.head ?? NO_HEAD)
+  // An older appd leaves it in the head of an app that it undeploys.
+  if (head.phase === 'removed') delete head.maintenance
   const earlierPoint = failure && (earliest ?? (failure.mayHaveChangedData ? point : undefined))
   const isSent = (path: string): boolean =>
     revision.services.some(({ files }) => files?.some(({ source }) => source === path))
@@ -118,7 +120,7 @@ export function headForRollback(
 /** `headForUndeploy` begins the removal, in any phase. @throws UserError */
 export function headForUndeploy(app: AppState, deletesData: boolean, view: FleetView): Head {
   if (deletesData) requireHome(app, view, 'delete the data when it is up, or leave out --delete-data')
-  const { failure: _, done: _done, ...head } = settled(app.head)
+  const { failure: _, done: _done, maintenance: _ended, ...head } = settled(app.head)
   return { ...withMounts(head, app), phase: 'removing', ...(deletesData && { deletesData }) }
 }
 

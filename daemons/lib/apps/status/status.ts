@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { type Firewalls, firewallNotes, portBodies } from '../access/reach.ts'
+import { maintenanceOf } from '../ingress/maintenance.ts'
 import type { IngressView } from '../ingress/records.ts'
 import { withoutSecrets } from '../ingress/rules.ts'
 import { ingressOf } from '../ingress/status.ts'
@@ -76,6 +77,7 @@ export function statusOf(
     routes: revision?.routes ?? [],
     ...(revision?.ruledRoutes && { ruledRoutes: revision.ruledRoutes.map(withoutSecrets) }),
     ...(ingress && { ingress }),
+    ...maintenanceOf(app, view, proxies),
   }
   return {
     ...body,
