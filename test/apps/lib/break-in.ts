@@ -32,13 +32,14 @@ export interface Victim {
   destroy(): Promise<unknown>
 }
 
-/** `shellOf` returns a shell in which `fleetctl` is that of a cluster, and the user says yes to `recover`. */
+/** `shellOf` returns a shell in which `fleetctl` and the verbs of `orlop` reach a cluster, and the user says yes to `recover`. */
 export function shellOf(
   desk: Desk,
   { fleetctl }: Pick<Victim, 'fleetctl'>,
   variables: NodeJS.ProcessEnv = {},
 ) {
-  const alias = `fleetctl() { [ $1 != recover ] || set -- "$@" --yes; ${fleetctl} "$@"; }`
+  const alias = `fleetctl() { [ $1 != recover ] || set -- "$@" --yes; ${fleetctl} "$@"; }
+orlop() { fleetctl "$@"; }`
   return async (script: string): Promise<string> => {
     const output = await desk.run(`${alias}\n${script}`, variables)
     process.stderr.write(`$ ${script.trim()}\nstatus ${output}`)
