@@ -58,7 +58,10 @@ function restOf(before: string, after: string): string {
   )
   const cut = line.slice(0, END.exec(masked)?.index)
   if (quoted !== undefined) return cut
-  const prose = [...masked.slice(0, cut.length).matchAll(/ (\S+)/g)].find(([, word]) => PROSE.has(word!))
+  // The `on` of `maintenance shop on` begins no phrase.
+  const prose = [...masked.slice(0, cut.length).matchAll(/ (?!on(?: -|$))(\S+)/g)].find(([, word]) =>
+    PROSE.has(word!),
+  )
   return cut.slice(0, prose?.index).replace(/(?<=^[^'"]*)['"]$/, '')
 }
 

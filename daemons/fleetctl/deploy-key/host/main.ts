@@ -30,7 +30,7 @@ const INPUT_BYTES_MAX = 32 * 1024
 const BUSY_MS_MAX = 20 * 60_000
 const ASK_EACH_MS = 5_000
 const USAGE_STATUS = 2
-const HELP = `orlop-redeploy is the command that a key of cluster/deploy_keys runs. People use fleetctl redeploy instead.
+const HELP = `orlop-redeploy is the command that a key of cluster/deploy_keys runs. People use fleetctl redeploy APP instead.
 
 usage: orlop-redeploy APP FINGERPRINT   gives the app the SERVICE=TAG words of the input, in the name of that key
 `
