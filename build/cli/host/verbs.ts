@@ -95,7 +95,9 @@ class Chooser implements Clusters {
       if (choice === undefined || found === undefined) return undefined
       this.#caller = { ...this.#caller, kind: choice.kind, flags: await flagsFor(choice) }
       delete process.env.FLEETCTL_APPS_ENDPOINT
-      if (command.effect !== 'reads') this.io.err(`cluster: ${found.name}\n`)
+      // `orlop fleetctl` has always meant the virtual machines, and says so only where there is a folder too.
+      const isPlain = this.#form === 'relayed' && choice.kind === 'local' && this.#caller.flags.length === 0
+      if (command.effect !== 'reads' && !isPlain) this.io.err(`cluster: ${found.name}\n`)
       const entries = flags.given('tunnel') ? startingAt(flags.text('tunnel'), found) : found.entries
       return { name: found.name, access: new SshAccess(entries, line => this.io.err(`note: ${line}\n`)) }
     } catch (error) {

@@ -108,7 +108,7 @@ async function versions(t, lab, { tools }) {
     return lab.write({ 'many/compose.yaml': JSON.stringify({ services: { web, last } }) })
   }
   await write(1)
-  t.match(await lab.shown('deploy', '--yes', 'many/compose.yaml'), /^1 .*fleetctl login/s)
+  t.match(await lab.shown('deploy', '--yes', 'many/compose.yaml'), /^1 .*orlop -- login/s)
   t.match(await lab.shown('login', REGISTRY, '-u', 'ann', '--password-stdin'), /^0 /)
   for (let version = 1; version <= DEPLOYS; version++) {
     await write(version)

@@ -91,7 +91,7 @@ async function move(t: Test, lab: Lab): Promise<void> {
   const home = await homeOf(lab)
   t.match(await lab.run('export', '-o', 'reader.tar', 'reader'), {
     status: 1,
-    err: /run fleetctl stop reader first/,
+    err: /run npm run orlop -- stop reader first/,
   })
   await lab.said('stop', 'reader.db.r1@1.service')
   await lab.orlop.until(
