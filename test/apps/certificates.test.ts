@@ -115,3 +115,22 @@ test('a name that leads elsewhere, and a CA that is unreachable, leave the rest 
   t.equal(await served(lasting), before)
   t.notMatch(laptop.printed + cluster.log, 'PRIVATE KEY')
 })
+
+test('a guarded host and a redirect get certificates of their own', async t => {
+  const routes = [
+    { from: 'admin.test', to: 'web:80', allow: ['192.0.2.1'], users: ['ann:secret'] },
+    { from: 'www.shop.test', redirect: 'shop.test' },
+  ]
+  await laptop.write({ web: {} }, 'shop', { 'x-routes': routes })
+  t.match(await laptop.fleetctl(`deploy -y --acme ${lasting.url}`), /^0 /)
+  for (const machine of alive)
+    for (const [host, status] of Object.entries({ 'admin.test': 403, 'www.shop.test': 308 })) {
+      const ask = () => proxies.visit(`https://${host}/`, machine, { ca: lasting.root }).catch(() => {})
+      await until(async () => (await ask()) !== undefined, SOON_MS)
+      t.equal((await ask()).status, status)
+    }
+  t.match(
+    await says(/ann, certificate: 89/),
+    'https://admin.test -> web:80, only from 192.0.2.1, with the password of ann, certificate: 89 days\n',
+  )
+})

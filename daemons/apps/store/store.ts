@@ -1,4 +1,5 @@
 import type { Head } from '#lib/apps/head.ts'
+import { withoutOpenRevisions } from '#lib/apps/ingress/rules.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
@@ -105,7 +106,7 @@ export class AppStore {
     }
     const { text, kept } = encodeHead(
       head,
-      known.map(one => this.#ids.get(one)!),
+      withoutOpenRevisions(head, known).map(one => this.#ids.get(one)!),
     )
     const condition = before === undefined ? { prevExist: false } : { prevIndex: before.index }
     const { node } = await this.#change(app, signal => keys.set(headKey(app), text, condition, signal))

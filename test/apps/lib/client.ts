@@ -42,16 +42,16 @@ esac`
   }
 
   /** Writes the Compose file. Its roll-outs end without watching. */
-  async write(services: Services, app = 'shop'): Promise<void> {
+  async write(services: Services, app = 'shop', top = {}): Promise<void> {
     const deploy = { update_config: { monitor: '10ms' } }
     const quick = Object.entries(services).map(([name, service]) => [name, { deploy, ...service }])
-    const { compose } = projectOf(Object.fromEntries(quick), { app })
+    const { compose } = projectOf(Object.fromEntries(quick), { app, top })
     await writeFile(join(this.folder, 'compose.yaml'), JSON.stringify(compose))
   }
 
-  /** Returns the exit status, the errors and the output as one text. */
-  async fleetctl(line: string, input = ''): Promise<string> {
-    const child = spawn(process.execPath, [MAIN, ...line.split(' ')], { cwd: this.folder, env: this.#env() })
+  /** Returns the exit status, the errors and the output as one text. `main` may be that of another release. */
+  async fleetctl(line: string, input = '', main = MAIN): Promise<string> {
+    const child = spawn(process.execPath, [main, ...line.split(' ')], { cwd: this.folder, env: this.#env() })
     child.stdin.on('error', () => {}).end(input)
     const [[status], out, err] = await Promise.all([
       once(child, 'exit'),

@@ -1,6 +1,7 @@
 // Redirects, guards and wildcard hosts, and how a revision keeps them from older releases: docs/protocols/apps-ingress.md.
 
 import { hash } from 'node:crypto'
+import type { Head } from '../head.ts'
 import type { Choices, Guard, Revision, Route } from '../revision.ts'
 import { isWildcardHost, wildcardOver } from './hosts.ts'
 import { placeOf, readFrom } from './spelling.ts'
@@ -65,6 +66,16 @@ export function openedHosts(old: Routed | undefined, next: Routed): string[] {
       routesAt(host, before).some(({ guard }) => guard !== undefined) &&
       routesAt(host, after).some(({ guard }) => guard === undefined),
   )
+}
+
+/**
+ * `withoutOpenRevisions` drops the revisions that would lift a guard of the one that runs. No rollback may go to them,
+ * and an older appd would not know that.
+ */
+export function withoutOpenRevisions({ phase, good }: Head, revisions: readonly Revision[]): Revision[] {
+  const running = phase === 'running' ? revisions.find(({ number }) => number === good) : undefined
+  if (running?.ruledRoutes === undefined) return [...revisions]
+  return revisions.filter(one => openedHosts(running, one).length === 0)
 }
 
 /** `withGuardsOf` gives an earlier revision the guards of the running one. It returns `earlier` if that has them. */

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { projectOf } from '../../../../test/lib/apps/revisions.ts'
 import { NO_PROXY } from '../ingress/records.ts'
-import { allRoutes, withGuardsOf } from '../ingress/rules.ts'
+import { allRoutes, withGuardsOf, withoutOpenRevisions } from '../ingress/rules.ts'
 import { ingressOf } from '../ingress/status.ts'
 import { wantsOf } from '../ingress/wants.ts'
 import { printOf } from '../translate/print.ts'
@@ -201,6 +201,9 @@ t.test('a rollback never lifts a guard, and a restore keeps those of today', asy
       () => planRollback(app, {}, { view: VIEW, apps: [] }),
       /revision 1 would serve a.orlop.org without its guard/,
     )
+    const all = [...app.revisions.values()]
+    t.strictSame(withoutOpenRevisions(app.head, all), all.slice(1))
+    t.strictSame(withoutOpenRevisions({ ...app.head, phase: 'rolling' }, all), all)
     const restored = withGuardsOf(app.revisions.get(2), app.revisions.get(1))
     t.strictSame(restored.routes, [])
     t.strictSame(allRoutes(restored).find(({ host }) => host === 'a.orlop.org').guard, { allow: ['::1'] })

@@ -59,7 +59,8 @@ export function guardNotes(old: Revision | undefined, next: Revision): string[] 
     ...openedHosts(old, next).map(host => `${host} LOSES ITS GUARD, and is open to all`),
     ...ports.map(port => `${portName(port)} opens ${port.service} WITHOUT THE GUARD that it has now`),
     ...openedHosts(next, old).map(
-      host => `${host} is guarded from now on, but open again if the roll-out fails`,
+      host =>
+        `${host} is guarded from now on, unless the roll-out fails. After it, no rollback goes to a revision without the guard`,
     ),
     ...bypassNotes(next),
   ]

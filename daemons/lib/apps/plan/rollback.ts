@@ -16,6 +16,8 @@ import { guardNotes } from './guards.ts'
 import { clashes } from './ingress.ts'
 import { dockerClashes, portNotes } from './ports.ts'
 
+const DEPLOY_IT = 'deploy the Compose file of that revision with the x-routes of today'
+
 /** `planRollback` returns the head that begins a rollback, and all that it changes. @throws UserError */
 export function planRollback(
   app: AppState,
@@ -26,6 +28,20 @@ export function planRollback(
     firewalls,
   }: { view: FleetView; apps: readonly AppState[]; firewalls?: Firewalls | undefined },
 ): { head: Head; plan: RollbackPlan } {
+  const { phase, before, good } = app.head
+  const isGuarded = app.revisions.get(good)?.ruledRoutes?.some(({ guard }) => guard !== undefined)
+  // Nothing else drops the revision that ran before.
+  if (
+    isGuarded &&
+    phase === 'running' &&
+    before !== 0 &&
+    (number ?? before) === before &&
+    !app.revisions.has(before)
+  )
+    throw new UserError(
+      `revision ${before} is not kept, because it served a host without its guard`,
+      DEPLOY_IT,
+    )
   const head = headForRollback(app, number, view, abandon)
   const isReturn = head.phase === 'returning'
   const target = app.revisions.get(head.target)!
@@ -35,10 +51,7 @@ export function planRollback(
   if (clash !== undefined) throw new UserError(`revision ${target.number} cannot run again: ${clash}`)
   const [opened] = isReturn ? [] : openedHosts(left, target)
   if (opened !== undefined)
-    throw new UserError(
-      `revision ${target.number} would serve ${opened} without its guard`,
-      'deploy the Compose file of that revision with the x-routes of today',
-    )
+    throw new UserError(`revision ${target.number} would serve ${opened} without its guard`, DEPLOY_IT)
   const plan = {
     app: app.name,
     revision: target.number,
