@@ -223,6 +223,13 @@ t.test('the advice on DNS promises a certificate only for HTTPS', async t => {
   const advice = (settings, ...rest) => dnsAdvice({ folder: { settings } }, ...rest)
   t.notMatch(`${await advice(SETTINGS, ['shop.example.com=web'])}`, 'certificate')
   t.notMatch(`${await advice(SETTINGS, ['a.test=web'], ['--certificate', 'a.test=a.pem'])}`, 'certificate')
+  t.strictSame(
+    await advice(SETTINGS, ['https://www.a.test=redirect to https://a.test', 'http://*.a.test=web:80']),
+    [
+      'www.a.test does not point here yet: add A 203.0.113.2. Its certificate follows within 15 minutes.',
+      '*.a.test does not point here yet: add A 203.0.113.2.',
+    ],
+  )
   const natted = { ...SETTINGS, machines: [{ ...TWO, endpoint: undefined, ssh: 'admin@203.0.113.7' }] }
   t.match(`${await advice(natted, ['a.test=web'])}`, 'add A 203.0.113.7.')
   natted.machines[0].ssh = 'admin@172.16.0.2'

@@ -4,13 +4,16 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
+import { loginHash } from '#lib/apps/ingress/rules.ts'
 import { NO_CHOICES } from '#lib/apps/translate/choices.ts'
 import { printOf, unitsText } from '#lib/apps/translate/print.ts'
 import { translate } from '#lib/apps/translate/translate.ts'
+import { appRoutes } from '../../build/cluster/host/reach.ts'
 import { readProject } from '../../daemons/fleetctl/apps/host/project.ts'
 import { lookAt } from '../../daemons/fleetctl/apps/host/project-sources.ts'
 import { findCompose } from '../compat/lib/compose.ts'
 import { ownFolder } from '../etcd/lib/program.ts'
+import { useEnvironment } from '../lib/environment.ts'
 
 const PATH = process.env.ORLOP_COMPOSE ?? (await findCompose())
 const ODD = 'marked $A $$ %n "q" \'s\' \\n\\ \n é'
@@ -238,4 +241,32 @@ t.test('a source is read only if it can be sent', async t => {
   })
   t.equal((await look('out')).problem, 'the link link leaves it')
   t.equal((await look('pipe')).problem, 'p is a device, a socket or a pipe')
+})
+
+t.test('x-routes arrives with its variables, and an unset one opens nothing', async t => {
+  const routes = `x-routes:
+  - from: admin.orlop.org
+    to: web:80
+    compress: \${COMPRESS:-true}
+    allow: \${OFFICE}
+    users: ["ann:\${PASSWORD}"]`
+  const cwd = await folderWith(t, { 'compose.yaml': `services: {web: {image: x}}\n${routes}` })
+  const PASSWORD = ODD.replace('\n', '')
+  const { revision } = await read(cwd, {}, { OFFICE: '192.0.2.0/24,::1', PASSWORD })
+  const [{ guard, isCompressed }] = revision.ruledRoutes
+  t.strictSame([isCompressed, guard.allow], [true, ['192.0.2.0/24', '::1']])
+  t.strictSame(guard.logins.hashes, [loginHash(`ann:${PASSWORD}`, guard.logins.salt)])
+  t.match((await read(cwd)).refusals, [/, allow: it is empty/, /, users: item 1 has an empty password/])
+})
+
+t.test('the advice on DNS gets the routes of the file and of the flags', async t => {
+  useEnvironment(t, { ...process.env, PATH: `${PATH}:${process.env.PATH}` })
+  const routes = 'x-routes: [{from: www.a.test, redirect: a.test}, {from: "http://*.a.test", to: "web:80"}]'
+  const cwd = await folderWith(t, { 'compose.yaml': `name: shop\nservices: {web: {image: x}}\n${routes}` })
+  const words = ['--route', 'a.test=web:80', '--acme', 'https://ca.test', join(cwd, 'compose.yaml')]
+  t.strictSame(await appRoutes(words), [
+    'https://a.test=web:80',
+    'https://www.a.test=redirect to https://a.test',
+    'http://*.a.test=web:80',
+  ])
 })

@@ -18,6 +18,24 @@ export const GUARDS_LOSSES: readonly Mistake[] = [
     grep: '/for routes/',
   },
   {
+    name: 'olderProxySeesGuardedHost',
+    edits: edits('daemons/lib/apps/ingress/rules.ts', ['return guard !== undefined || ', 'return ']),
+    test: 'daemons/lib/apps/plan/guards.test.ts',
+    grep: '/shows each rule/',
+  },
+  {
+    name: 'guardWaitsForRollOut',
+    edits: edits('daemons/lib/apps/ingress/wants.ts', ['guarded === undefined ? own :', 'true ? own :']),
+    test: 'daemons/lib/apps/plan/guards.test.ts',
+    grep: '/from the start/',
+  },
+  {
+    name: 'passwordIsNotAsked',
+    edits: edits('daemons/apps/ingress/web.ts', ['...passwordRules(guard, keep),', '']),
+    test: 'daemons/apps/ingress/config.test.ts',
+    grep: '/for guards/',
+  },
+  {
     name: 'postIsRetried',
     edits: edits('daemons/apps/ingress/web.ts', [
       '...serversOf(route),',

@@ -118,7 +118,7 @@ export async function appPorts(words: readonly string[]): Promise<AppPort[]> {
   return publicPorts(await printedBy(words))
 }
 
-/** `appRoutes` returns the routes of a deploy's flags and file, as `--route` takes them. @throws UserError */
+/** `appRoutes` returns the routes of a deploy's flags and file, each as `FROM=TO`. @throws UserError */
 export async function appRoutes(words: readonly string[]): Promise<string[]> {
   const { routes = [] } = await printedBy(words)
   return routes.map(route => `${urlOf(route)}=${toText(route)}`)

@@ -1,6 +1,7 @@
 // The troubles of apps.
 
 import type { Phase } from '../apps/head.ts'
+import { flagValue } from '../apps/ingress/spelling.ts'
 import { exitText } from '../apps/reports.ts'
 import { summaryOf } from '../apps/rollout/failure.ts'
 import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
@@ -165,7 +166,7 @@ function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
 
 function ingressTroubles({ name, ingress }: AppBody, now: number): Trouble[] {
   const certificates = (ingress?.certificates ?? []).flatMap(({ host, expiresAt, isOwn, why }): Trouble[] => {
-    const command = isOwn ? { command: `fleetctl deploy --certificate ${host}=FILE` } : {}
+    const command = isOwn ? { command: `fleetctl deploy --certificate ${flagValue(host, 'FILE')}` } : {}
     const key = `certificate ${name} ${host}`
     const subject = `${name}: the certificate of ${host}`
     if (expiresAt !== undefined && expiresAt <= now)

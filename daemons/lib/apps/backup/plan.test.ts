@@ -67,3 +67,30 @@ t.test('a plan says how long the services stop', async t => {
   t.strictSame(stops({ tookMs: 240_000, bytes: 1e11 }), ['about 8 minutes.', 'about 4 minutes.'])
   t.strictSame(stops({ tookMs: 0, bytes: 1e11 }), ['up to 34 minutes.', 'up to 17 minutes.'])
 })
+
+t.test(
+  'a restore of a point from before a guard keeps the guard, and names the port that passes by it',
+  async t => {
+    const services = { db: { volumes: [volume('db', '/data')], ports: [{ published: '81', target: 81 }] } }
+    const old = revisionOf(services, { choices: { routes: { 'http://a.orlop.org': 'db:80' } } })
+    const top = { 'x-routes': [{ from: 'a.orlop.org', to: 'db:80', users: ['ann:secret'] }] }
+    const running = revisionOf(services, { running: old, top, choices: { trustedProxies: ['192.0.2.1'] } })
+    const home = { id: 'old', name: 'old' }
+    const head = { phase: 'running', target: 2, good: 2, last: 2, dataPaths: [], made: DATA, home }
+    const app = { name: 'shop', index: 1, revisions: new Map([[2, running]]), head }
+    const view = {
+      units: new Map(),
+      states: new Map(),
+      machines: new Map([['old', { ...home, metadata: {} }]]),
+    }
+    const manifest = { app: 'shop', head, revision: old, data: DATA, disks: {} }
+    const scene = { app, apps: [app], view, home, generation: 0, now: 0 }
+    const { revision, notes } = planRestore(scene, POINT, manifest, false)
+    t.strictSame([revision.number, revision.routes, revision.ruledRoutes], [3, [], running.ruledRoutes])
+    t.strictSame(revision.choices.trustedProxies, ['192.0.2.1'])
+    t.strictSame(notes, [
+      'port 81 -> db:81 passes by the guard of a.orlop.org',
+      'the allow, users and trusted proxies of today stay',
+    ])
+  },
+)

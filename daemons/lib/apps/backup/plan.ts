@@ -72,7 +72,8 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
       return `${key} is not in the point, and ${stays || isAppPath(key) ? `stays as it is` : 'starts empty'}`
     })
   notes.push(...neighbourNotes(scene, revision, manifest.data), ...guardNotes(running, revision))
-  if (!isDataOnly && wanted !== manifest.revision) notes.push('its hosts keep the allow and users of today')
+  if (!isDataOnly && wanted !== manifest.revision)
+    notes.push('the allow, users and trusted proxies of today stay')
   const refusals = [
     ...(isDataOnly && running === undefined ? [`--data-only: ${name} has no revision. Leave it out`] : []),
     ...refusalsOf(scene, revision, manifest.data),

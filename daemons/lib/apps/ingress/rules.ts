@@ -88,11 +88,26 @@ export function withGuardsOf(running: Revision | undefined, earlier: Revision): 
     routesAt(host, old).flatMap(route => (route.host === host ? [] : { ...route, host })),
   )
   const routes = [...old, ...covered].map(route => {
-    const guard = routesAt(route.host, allRoutes(running))[0]?.guard
-    return guard === undefined ? route : { ...route, guard }
+    const [now] = routesAt(route.host, allRoutes(running))
+    return now?.guard === undefined ? route : withGuard(route, now.guard, now)
   })
   if (JSON.stringify(routes) === JSON.stringify(old)) return earlier
-  return { ...earlier, ...storedRoutes(routes, rememberedChoices(earlier.choices), true) }
+  // They decide whose address `allow` sees.
+  const { trustedProxies } = running.choices
+  const { trustedProxies: _, ...choices } = rememberedChoices(earlier.choices)
+  return {
+    ...earlier,
+    ...storedRoutes(routes, { ...choices, ...(trustedProxies && { trustedProxies }) }, true),
+  }
+}
+
+/** `withGuard` gives a route the guard of another revision. Passwords that have HTTPS there keep it. */
+export function withGuard(route: Route, guard: Guard, other: Route | undefined): Route {
+  return {
+    ...route,
+    guard,
+    isPlain: route.isPlain && !(guard.users !== undefined && other?.isPlain === false),
+  }
 }
 
 /** `circleFrom` returns the hosts through which a redirect leads back to itself, or nothing if it does not. */

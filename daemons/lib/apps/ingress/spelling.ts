@@ -50,6 +50,11 @@ export function toText({ protocol, service, target, redirect }: Route): string {
   return `${protocol === undefined ? '' : `${protocol}://`}${service}:${target}`
 }
 
+/** `flagValue` writes `NAME=VALUE` for a command line, where a shell would expand the star of a wildcard. */
+export function flagValue(name: string, value = ''): string {
+  return name.includes('*') ? `'${name}=${value}'` : `${name}=${value}`
+}
+
 /** `/api/` matches the same requests as `/api`. `/api//` matches fewer, and so stays. */
 function normalPath(path: string): string {
   return path.replace(/(?<!\/)\/$/, '')

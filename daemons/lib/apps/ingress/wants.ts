@@ -4,7 +4,7 @@ import type { Maintenance } from '../head.ts'
 import type { Guard, Port, ProxyChoices, Revision, Route } from '../revision.ts'
 import type { AppState } from '../rollout/view.ts'
 import type { Deploys } from './records.ts'
-import { allRoutes } from './rules.ts'
+import { allRoutes, withGuard } from './rules.ts'
 import { placeOf } from './spelling.ts'
 
 export const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory'
@@ -93,15 +93,6 @@ function guardsOf(apps: readonly AppState[]): Map<string, { app: string; guard: 
       for (const { host, guard } of revision?.ruledRoutes ?? [])
         if (guard !== undefined && !guards.has(host)) guards.set(host, { app: app.name, guard })
   return guards
-}
-
-/** A roll-out may bring both passwords and HTTPS. They must not be asked for without it meanwhile. */
-function withGuard(route: Route, guard: Guard, next: Route | undefined): Route {
-  return {
-    ...route,
-    guard,
-    isPlain: route.isPlain && !(guard.users !== undefined && next?.isPlain === false),
-  }
 }
 
 /** `proxyChoicesOf` returns those of the target: they depend on no container, and its new routes may need them. */

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { wildcardOver } from '../ingress/hosts.ts'
 import { allRoutes, circleFrom, routesAt } from '../ingress/rules.ts'
-import { placeOf } from '../ingress/spelling.ts'
+import { flagValue, placeOf } from '../ingress/spelling.ts'
 import type { Guard, Route } from '../revision.ts'
 import type { Context } from './draft.ts'
 import type { RouteEntry } from './route-entries.ts'
@@ -87,6 +87,6 @@ function checkFormerGuard({ input: { running }, report }: Context, route: Route)
   report.refuse(
     `--route ${placeOf(route)}`,
     `${route.host} is guarded, and x-routes no longer has it`,
-    `Put its entry back, without allow and users if it is to be open, or remove the route with --route ${placeOf(route)}=`,
+    `Put its entry back, without allow and users if it is to be open, or remove the route with --route ${flagValue(placeOf(route))}`,
   )
 }

@@ -2,7 +2,7 @@ import { nearest } from '../../text/nearest.ts'
 import { hasValidLabels, isExampleHost, isPrivateHost, isWildcardHost } from '../ingress/hosts.ts'
 import { lacksIssuer } from '../ingress/pem.ts'
 import { allRoutes } from '../ingress/rules.ts'
-import { placeOf, readFrom, readTo } from '../ingress/spelling.ts'
+import { flagValue, placeOf, readFrom, readTo } from '../ingress/spelling.ts'
 import { LETS_ENCRYPT, sourceOf } from '../ingress/wants.ts'
 import type { Choices, Route } from '../revision.ts'
 import type { Context, Draft } from './draft.ts'
@@ -67,7 +67,7 @@ function wantedOf({ input: { choices }, report }: Context, entries: readonly Rou
   const flagged = new Map<string, Wanted>()
   for (const [left, to] of Object.entries(choices.routes).sort(([a], [b]) => (a < b ? -1 : 1))) {
     const ofFlag = (problem: Problem, isRunning = false): void =>
-      say(`--route ${left}`, problem, isRunning, `, or remove the route with --route ${left}=`)
+      say(`--route ${left}`, problem, isRunning, `, or remove the route with --route ${flagValue(left)}`)
     const from = readFrom(left)
     const entry = from && inFile.get(placeOf(from))
     if (from === undefined)
@@ -76,7 +76,9 @@ function wantedOf({ input: { choices }, report }: Context, entries: readonly Rou
     else if (entry?.redirect) ofFlag({ why: 'x-routes redirects this route', wayOut: 'Take that entry out' })
     else {
       if (entry !== undefined)
-        report.note(`--route ${left}=${to} is remembered, and overrules x-routes. --route ${left}= ends that`)
+        report.note(
+          `--route ${left}=${to} is remembered, and overrules x-routes. --route ${flagValue(left)} ends that`,
+        )
       const complain: Wanted['complain'] = (side, ...rest) =>
         side === 'from' && entry ? entry.complain(side, ...rest) : ofFlag(...rest)
       flagged.set(placeOf(from), { from, ...entry, to, complain })
@@ -92,7 +94,7 @@ function fromProblem(from: RouteEntry['from'], choices: Choices): Problem | unde
   if (!isWildcardHost(from.host) || 'pem' in sourceOf({ choices }, from.host)) return undefined
   return {
     why: 'the cluster orders no certificate for a wildcard',
-    wayOut: `Give yours by --certificate '${from.host}=FILE'`,
+    wayOut: `Give yours by --certificate ${flagValue(from.host, 'FILE')}`,
   }
 }
 
@@ -160,7 +162,7 @@ function review({ input: { choices }, report }: Context, routes: readonly Route[
       report.refuse(
         `--certificate ${host}`,
         'no route with HTTPS has this host',
-        `Add one, or remove it with --certificate ${host}=`,
+        `Add one, or remove it with --certificate ${flagValue(host)}`,
       )
     else if (lacksIssuer(pem))
       report.note(
