@@ -313,6 +313,8 @@ export const LISTED: readonly Listed[] = [
     fixes: 60,
     'system-data': 150,
     redeploy: 100,
+    guards: 90,
+    sent: 35,
   }).map(
     ([name, seconds]): Listed => ({
       path: `test/apps/${name}.test.ts`,
@@ -325,8 +327,6 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/backup.test.ts', needs: 'processes', tier: 'ci', seconds: 100, of: APPS },
   { path: 'test/apps/proxy.test.ts', needs: 'processes', tier: 'ci', seconds: 8, of: APPS },
   { path: 'test/apps/proxy-rules.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
-  { path: 'test/apps/guards.test.ts', needs: 'processes', tier: 'long', seconds: 90, of: APPS },
-  { path: 'test/apps/sent.test.ts', needs: 'processes', tier: 'long', seconds: 35, of: APPS },
   { path: 'test/apps/', needs: 'processes', tier: 'ci', seconds: 20, of: APPS },
   {
     path: 'test/dashboard/',
