@@ -2,7 +2,7 @@
 // where it is read.
 
 import t from 'tap'
-import { FILLINGS, fillingsOf, NO_ADVICE } from './advice/exceptions.ts'
+import { FILLINGS, fillingsOf, NO_ADVICE, UNJUDGED } from './advice/exceptions.ts'
 import { type Advice, adviceIn } from './advice/find.ts'
 import { PROGRAMS, whyRefused } from './advice/judge.ts'
 import { type Text, textsOf } from './advice/texts.ts'
@@ -71,7 +71,8 @@ function misplaced(sources: readonly Source[]): string[] {
     .map(({ place, text }) => `${place}: ${text}`)
 }
 
-const sources = (await listSources()).filter(({ path, text }) => PRODUCT.test(path) && MENTION.test(text))
+const all = await listSources()
+const sources = all.filter(({ path, text }) => PRODUCT.test(path) && MENTION.test(text))
 
 t.test('the programs accept each command that the product prints', async t => {
   const found = collect(sources, PROGRAMS)
@@ -95,6 +96,14 @@ t.test('the programs accept each command that the product prints', async t => {
     ),
   ]
   t.strictSame(stale, [], 'each exception is needed')
+})
+
+t.test('each program of the image has a parser here, or is known to lack one', async t => {
+  const names = [
+    ...Object.keys(JSON.parse(all.find(({ path }) => path === 'image/programs.json')!.text)),
+    ...all.flatMap(({ path }) => /^image\/overlay\/usr\/bin\/(.+)/.exec(path)?.[1] ?? []),
+  ]
+  t.strictSame(names.filter(name => !PROGRAMS.includes(name)).sort(), UNJUDGED)
 })
 
 t.test("advice for a laptop says how to reach a machine's programs", async t => {

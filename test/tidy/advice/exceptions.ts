@@ -73,3 +73,8 @@ export const NO_ADVICE: Readonly<Record<string, readonly string[]>> = {
   'build/cluster/scripts/members.ts': ['orlop-reset --yes'],
   'daemons/cloudinit/containerlinux/flannel.ts': ['etcdctl §'],
 }
+
+/** Units start these programs, whose names are also the words for them in our messages. `toolbox` takes any words. */
+export const UNJUDGED: readonly string[] =
+  `appctl appd discovery etcd fleetd locksmithd meshd orlop-backup orlop-redeploy
+  toolbox update_engine`.split(/\s+/)
