@@ -115,6 +115,14 @@ t.test('a command goes on through another machine, and ends with all that it has
   await until(async () => (await leftovers()).length === 0)
 })
 
+t.test("an alert's command for a machine runs there, as the alert and as orlop print it", async t => {
+  for (const program of ['fleetctl', 'orlop cluster fleetctl']) {
+    const line = `${program} ssh ${second.fleet.id.slice(0, 8)} ETCDCTL_API=3 printenv -0 ETCDCTL_API SSH_CONNECTION`
+    const { status, out } = await type(line)
+    t.match({ status, values: out.split('\0') }, { status: 0, values: [/^3$/, / 127\.0\.0\.2 /] }, line)
+  }
+})
+
 t.test('a machine that is silent, or whose fleet is down, is passed over', async t => {
   const silent = createServer(socket => socket.on('error', () => {}).resume()).listen(
     logins.port,
