@@ -100,6 +100,8 @@ t.test('a tag changes the services of its image, runs their job, and makes a poi
   c.finish()
   t.match(await c.redeploy({ web: 'v2' }), { kind: 'unchanged', revision: 2 })
   t.match(await c.redeploy({}), { kind: 'unchanged', revision: 2 })
+  c.app.head.failure = { revision: 3 }
+  t.match((await c.redeploy({})).notes[0], 'the failure of revision 3 is shown until')
   await c.redeploy({ web: 'v3' }, { skipsBackup: true })
   t.equal(c.app.head.needsPoint, undefined)
 })
@@ -188,7 +190,10 @@ t.test('a refused redeploy writes nothing', async t => {
   t.match(await refusalOf({ web: 'absent' }, CI), /^(?!.*robot).*cannot pull/)
   t.match(await refusalOf({ web: 'evil' }, CI), /has the label orlop.trusted/)
   t.match(await refusalOf({ web: 'old' }, CI), /does not report labels/)
-  t.equal((await c.redeploy({ web: 'evil' }, { stopsAfter: 'plan' })).kind, 'planned')
+  t.match(
+    (await c.redeploy({ web: 'evil' }, { stopsAfter: 'plan' })).plan.notes[0],
+    'the label orlop.trusted',
+  )
   c.view.machines.clear()
   t.match(await refusalOf({ db: '2' }), /^db: it lives on core-01, which is unreachable/)
   t.equal(c.app, before)

@@ -160,6 +160,10 @@ export function planRedeploy(
   if (report.refusals.length > 0) return { kind: 'refused', refusals: report.refusals }
   const changes = changesBetween(running, revision, head.touched)
   if (isFailed) changes.push({ sign: '~', name: app.name, detail: 'is rolled out again' })
+  if (changes.length === 0 && app.head.failure !== undefined)
+    report.note(
+      `the failure of revision ${app.head.failure.revision} is shown until a redeploy changes something, or until a deploy`,
+    )
   const said = [...notes, ...report.notes]
   if (changes.length === 0) return { kind: 'unchanged', revision: running.number, notes: said }
   const plan = { app: app.name, revision: number, index: app.index, changes, notes: said, images }
@@ -185,9 +189,12 @@ function checkImage(
     )
   if (image.facts?.hasHealthCheck && !facts.hasHealthCheck && container.Healthcheck === undefined)
     report.note(`${service} loses its health check, since ${name} has none`)
-  if (!isRestricted || isSameImage(image, facts)) return
+  if (isSameImage(image, facts)) return
   // Docker gives a container the labels of its image, and `orlop.trusted` opens the cluster's ports to it.
-  if (facts.orlopLabels === undefined)
+  if (!isRestricted)
+    for (const label of facts.orlopLabels ?? [])
+      report.note(`${name} gives its containers the label ${label}`)
+  else if (facts.orlopLabels === undefined)
     report.refuse(service, `the machine that pulled ${name} does not report labels`, 'Update the machines')
   else if (facts.orlopLabels.length > 0)
     report.refuse(
