@@ -10,7 +10,7 @@ export type Choice = { kind: 'folder'; path: string } | { kind: 'local' }
 
 const USUAL_NAME = 'cluster'
 /** A folder with one of these is a cluster's, also if the rest is lost. A program's own `cluster/` has none. */
-const SIGNS = ['cluster.yml', 'known_hosts', 'authorized_keys', 'applied', 'deploy_keys']
+const SIGNS = ['cluster.yml', 'known_hosts', 'authorized_keys', 'applied', 'user-data.yml', 'deploy_keys']
 
 /**
  * `chooseCluster` takes the flags, else ORLOP_CLUSTER, else the folder here or above, else the virtual machines.
