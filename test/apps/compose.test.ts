@@ -270,3 +270,16 @@ t.test('the advice on DNS gets the routes of the file and of the flags', async t
     'http://*.a.test=web:80',
   ])
 })
+
+t.test('x-routes that Compose would drop or cut short are refused', async t => {
+  const routes = 'x-routes: [{from: a.test, to: "web:80", users: ["ann:$PW"]}]'
+  const reading = async (compose, env = '') =>
+    read(await folderWith(t, { 'compose.yaml': compose, '.env': env }))
+  await t.rejects(reading(`${ONE}\n${routes}`, 'PW=k$Xq'), /may cut a password short/)
+  await t.rejects(reading(`${ONE}\n${routes.replace('PW', 'Xq!')}`), /may cut a password short/)
+  const other = `services: {web: {image: x, command: echo $OTHER}}\n${routes}`
+  t.match((await reading(other, "PW='k$Xq'")).warnings, [/"OTHER" variable is not set/])
+  const nested = 'services:\n  web:\n    image: x\n    x-routes:\n      - {from: a.test, allow: [192.0.2.1]}'
+  await t.rejects(reading(nested), /compose\.yaml:4: x-routes has no effect there/)
+  await t.resolves(reading(nested.replace('from', 'own')))
+})

@@ -81,6 +81,10 @@ t.test('no command reaches another cluster than the one that it names', async t 
   await refused('orlop undeploy --yes shop --tunnel 127.0.0.2', /--tunnel could lead to another cluster/)
   await refused('orlop undeploy --yes shop --local', /no machine of a cluster runs; .* run `orlop undeploy`/)
   await refused('orlop --cluster staging undeploy --yes shop', /staging\/cluster.yml is missing/)
+  await refused(
+    'orlop exec shop web rm -r data --cluster staging',
+    /--cluster would go to the remote command/,
+  )
   const more = { npm_lifecycle_event: 'orlop', npm_config_cluster: 'staging' }
   await refused('orlop undeploy --yes shop', /npm took --cluster for itself/, { more })
 

@@ -91,6 +91,7 @@ class Chooser implements Clusters {
           `for virtual machines run \`npm run orlop -- ${other}\``,
         )
       const choice = await this.#choice(flags)
+      if (choice && command.passesOn) refuseLateChoice(command, flags, operands)
       const found = choice && (await this.#find(choice, command, flags))
       if (choice === undefined || found === undefined) return undefined
       this.#caller = { ...this.#caller, kind: choice.kind, flags: await flagsFor(choice) }
@@ -141,6 +142,17 @@ class Chooser implements Clusters {
 function hasOwnEndpoint(): boolean {
   const variables = [...ADDRESSING, 'apps_endpoint'].map(name => `FLEETCTL_${name.toUpperCase()}`)
   return variables.some(name => process.env[name]) || existsSync(OWN_FLEET)
+}
+
+/** In `exec shop web ls --cluster staging` the flag is for `ls`, and the command would run in production. */
+function refuseLateChoice({ name }: Command, flags: Flags, operands: readonly string[]): void {
+  const own = operands.includes('--') ? operands.slice(0, operands.indexOf('--')) : operands
+  const late = own.find(word => /^--(cluster(=|$)|local$)/.test(word))?.split('=')[0]
+  if (late !== undefined && !flags.given('cluster') && !flags.given('local'))
+    throw new UsageError(
+      `${name}: ${late} would go to the remote command`,
+      'write it first to choose the cluster, or write -- before that command',
+    )
 }
 
 function startingAt(address: string, { name, entries }: Found): Found['entries'] {

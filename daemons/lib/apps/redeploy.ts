@@ -96,6 +96,7 @@ function adviceFor(tag: string): string {
   if (tag === '') return 'write one after the ='
   if (MARK.test(tag)) return 'the machines keep tags of this form for themselves, so choose another'
   if (tag.includes('sha256:')) return 'write a digest as @sha256: and 64 digits of 0-9 and a-f'
-  if (/[/:]/.test(tag)) return 'write only the tag: the repository stays that of the Compose file'
+  if (/[/:]/.test(tag))
+    return 'write only the tag, which has no / or :; the repository stays that of the Compose file'
   return 'a tag has up to 128 letters, digits and _.-, and does not begin with . or -'
 }

@@ -1,3 +1,4 @@
+import { readFile, stat } from 'node:fs/promises'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import type { Project } from '#lib/apps/project.ts'
 import { Field } from '#lib/apps/translate/field.ts'
@@ -7,6 +8,7 @@ import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
+import { mayShortenPassword, nestedRoutesLine, unsetBesidePasswords } from '../route-mistakes.ts'
 import { lookAt } from './project-sources.ts'
 
 const USUAL_NAMES = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml']
@@ -28,6 +30,8 @@ interface Compose {
   /** Its program and first arguments. */
   words: string[]
   config(flags: string[], input?: string): Promise<{ file: Field; warnings: string[] }>
+  /** Returns the merged file in YAML, with its variables not replaced. */
+  written(flags: string[]): Promise<string>
 }
 
 export interface ReadProject {
@@ -56,6 +60,9 @@ export async function readProject(options: ProjectOptions, env: NodeJS.ProcessEn
     ...envFlags,
   ]
   const { file, warnings } = await compose.config(flags)
+  await refuseHiddenMistakes(files.length > 0 ? files : filesFound(cwd, env), file.value, warnings, () =>
+    compose.written(flags),
+  )
   const name = file.get('name').text()
   const needs = sourcesOf(file.value, folder)
   const sources: Project['sources'] = {}
@@ -76,6 +83,38 @@ export async function readProject(options: ProjectOptions, env: NodeJS.ProcessEn
   }
 }
 
+/** `filesFound` returns the files that Compose may read if none is named. */
+function filesFound(cwd: string, env: NodeJS.ProcessEnv): string[] {
+  const named = env.COMPOSE_FILE ? env.COMPOSE_FILE.split(env.COMPOSE_PATH_SEPARATOR || delimiter) : undefined
+  const usual = USUAL_NAMES.flatMap(name => [name, name.replace('.y', '.override.y')])
+  return (named ?? usual).map(name => resolve(cwd, name))
+}
+
+async function refuseHiddenMistakes(
+  files: readonly string[],
+  compose: unknown,
+  warnings: readonly string[],
+  written: () => Promise<string>,
+): Promise<void> {
+  for (const path of files) {
+    // A pipe, as of `-f <(…)`, has been read by Compose.
+    const isFile = (await stat(path).catch(() => undefined))?.isFile()
+    const line = isFile ? nestedRoutesLine(await readFile(path, 'utf8')) : undefined
+    if (line !== undefined)
+      throw new UserError(
+        `${path}:${line}: x-routes has no effect there`,
+        'move it to the top level, beside services',
+      )
+  }
+  const unset = unsetBesidePasswords(compose, warnings)
+  // The variable's name may be a part of the password, so it is not shown.
+  if (unset.length > 0 && mayShortenPassword(unset, await written()))
+    throw new UserError(
+      'x-routes, users: Compose has replaced a variable that is not set by nothing, which may cut a password short',
+      "set it; if a value has a $, write it as NAME='VALUE' in .env, or with $$ in the Compose file",
+    )
+}
+
 /** BuildKit also takes `dockerfile` for `Dockerfile`. A file that cannot be looked at is left to the build. */
 async function lacksDockerfile(path: string): Promise<boolean> {
   for (const spelling of [path, path.replace(/\/Dockerfile$/, '/dockerfile')])
@@ -88,7 +127,10 @@ async function folderOf(files: readonly string[], cwd: string, env: NodeJS.Proce
   const first = files[0] ?? env.COMPOSE_FILE?.split(env.COMPOSE_PATH_SEPARATOR || delimiter)[0]
   if (first) return dirname(resolve(cwd, first))
   for (const name of USUAL_NAMES) if (await isThere(join(cwd, name))) return cwd
-  throw new UserError(`${cwd} has none of ${USUAL_NAMES.join(', ')}`, 'name the Compose file')
+  throw new UserError(
+    `${cwd} has none of ${USUAL_NAMES.join(', ')}`,
+    'name the Compose file, or run this in its folder',
+  )
 }
 
 async function findCompose(cwd: string, env: NodeJS.ProcessEnv): Promise<Compose> {
@@ -115,7 +157,9 @@ async function findCompose(cwd: string, env: NodeJS.ProcessEnv): Promise<Compose
         warnings: [...warnings, ...errors],
       }
     }
-    return { words: [program, ...words], config }
+    const written = async (flags: string[]) =>
+      `${(await run([...flags, 'config', '--no-interpolate'])).stdout}`
+    return { words: [program, ...words], config, written }
   }
   throw new UserError(found, INSTALL)
 }

@@ -213,6 +213,15 @@ t.test('a rollback never lifts a guard, and a restore keeps those of today', asy
   t.equal(withGuardsOf(app.revisions.get(2), app.revisions.get(1)), app.revisions.get(1))
 })
 
+t.test('a rollback says that it brings a replaced password back', async t => {
+  const notesAfter = entry =>
+    planRollback(deployed([entry], { app: deployed([GUARDED]) }), {}, { view: VIEW, apps: [] }).plan.notes
+  t.strictSame(notesAfter({ ...OPEN, users: 'ann:new' }), [
+    'a.orlop.org GETS BACK THE PASSWORDS AND ADDRESSES of revision 1',
+  ])
+  t.strictSame(notesAfter({ ...GUARDED, compress: true }), [])
+})
+
 t.test('new rules are refused while a proxy lacks them, and rules that run are its trouble', async t => {
   const proxies = { having: ['core-1'], lacking: [], withoutRules: ['core-1'] }
   t.strictSame(plan([OPEN], { proxies }).refusals, [])

@@ -1,5 +1,6 @@
 // The part of a plan about guarded hosts.
 
+import { isDeepStrictEqual } from 'node:util'
 import { portName, portWay, publishedOf } from '../access/published.ts'
 import { isLoopback } from '../access/reach.ts'
 import { wildcardOver } from '../ingress/hosts.ts'
@@ -64,6 +65,16 @@ export function guardNotes(old: Revision | undefined, next: Revision): string[] 
     ),
     ...bypassNotes(next),
   ]
+}
+
+/** `formerGuardNotes` warns of a rollback that brings back passwords or addresses, which may have been taken out for a reason. */
+export function formerGuardNotes(left: Revision | undefined, target: Revision): string[] {
+  const guardAt = (host: string, revision: Revision) =>
+    allRoutes(revision).find(route => route.host === host)?.guard
+  const hosts = new Set(allRoutes(target).flatMap(({ host, guard }) => (guard === undefined ? [] : host)))
+  return [...hosts]
+    .filter(host => left !== undefined && !isDeepStrictEqual(guardAt(host, left), guardAt(host, target)))
+    .map(host => `${host} GETS BACK THE PASSWORDS AND ADDRESSES of revision ${target.number}`)
 }
 
 function outerPorts(revision: Revision): ReturnType<typeof publishedOf> {

@@ -12,7 +12,7 @@ import type { AppState, FleetView } from '../rollout/view.ts'
 import type { Change, RevisionBody, RollbackBody, RollbackPlan } from '../shapes.ts'
 import { rootNotes } from '../translate/root.ts'
 import { changesBetween } from './changes.ts'
-import { guardNotes } from './guards.ts'
+import { formerGuardNotes, guardNotes } from './guards.ts'
 import { clashes } from './ingress.ts'
 import { dockerClashes, portNotes } from './ports.ts'
 
@@ -64,6 +64,7 @@ export function planRollback(
       ...rootNotes(target),
       ...portNotes(left, target, firewalls),
       ...guardNotes(left, target),
+      ...formerGuardNotes(left, target),
       ...(touchesData(app, isReturn ? (left ?? target) : target, head)
         ? [`data is not rolled back; fleetctl restore ${app.name} does that`]
         : []),
