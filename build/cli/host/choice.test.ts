@@ -39,6 +39,12 @@ t.test('the nearest folder counts, up to the root of the repository', async t =>
     t.equal(await chosen(place), folder, place)
 })
 
+t.test('advice needs no flag for the folder that is about to be made here', async t => {
+  process.chdir(join(root, 'repo/app'))
+  t.strictSame(await flagsFor({ kind: 'folder', path: join(process.cwd(), 'cluster') }), [])
+  t.strictSame(await flagsFor({ kind: 'folder', path: join(process.cwd(), 'stage') }), ['--cluster', 'stage'])
+})
+
 t.test('a damaged folder is chosen, and never passed over for the next', async t => {
   for (const name of ['lost', 'unfetched', 'unmounted'])
     t.equal(await chosen(`repo/${name}`), `repo/${name}/cluster`)

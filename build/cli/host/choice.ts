@@ -36,6 +36,9 @@ export async function chooseCluster(
 
 /** `flagsFor` returns the flags without which a command would reach another cluster. */
 export async function flagsFor(choice: Choice): Promise<string[]> {
+  // `cluster create` has yet to make this folder.
+  const isHere = choice.kind === 'folder' && choice.path === resolve(USUAL_NAME)
+  if (isHere && process.env.ORLOP_CLUSTER === undefined) return []
   const usual = await chooseCluster().catch(() => undefined)
   if (choice.kind === 'local') return usual?.kind === 'local' ? [] : ['--local']
   return usual?.kind === 'folder' && usual.path === choice.path ? [] : ['--cluster', shownPath(choice.path)]
