@@ -92,6 +92,13 @@ t.test('the packed package, where it is installed', async t => {
     await cp(join(place, 'node_modules/.bin/fleetctl'), copy, { dereference: true })
     const away = await run(process.execPath, [copy, 'apps', `--endpoint=unix://${folder}/fleet.sock`], folder)
     t.match(away, { status: 1, stderr: /^appd does not answer .*coreos\.mesh\.secret.*\n$/ })
+    // `cluster create` has this one read the Compose file.
+    const inner = await run(
+      process.execPath,
+      [join(place, 'node_modules/orlop/dist/fleetctl.js'), 'version'],
+      place,
+    )
+    t.match(inner, { status: 0, stdout: /^fleetctl version/ })
     t.match(await run(command, ['fleetctl', 'help', 'deploy'], place), { status: 0, stdout: /--dry-run/ })
     const none = await run(command, ['fleetctl', 'list-units'], place)
     t.match(none, { status: 1, stderr: /^orlop: no machine .*npx orlop up/ })

@@ -5,9 +5,9 @@ import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Command } from '../../../daemons/fleetctl/command.ts'
 import { GLOBAL_FLAGS } from '../../../daemons/fleetctl/fleetctl-flags.ts'
+import { programIo } from '../../../daemons/fleetctl/host/io.ts'
 import { type Clusters, Failure, type Io } from '../../../daemons/fleetctl/io.ts'
-import { main } from '../../../daemons/fleetctl/main.ts'
-import { COMMANDS } from '../../../daemons/fleetctl/program.ts'
+import { COMMANDS, runProgram } from '../../../daemons/fleetctl/program.ts'
 import { asCalled, IN_CHECKOUT } from '../calling.ts'
 import { UsageError } from '../command.ts'
 import { advise, type Caller, VERBS } from '../verbs.ts'
@@ -47,7 +47,7 @@ const VERBATIM = ['logs', 'journal', 'cat', 'events', 'export', 'cp']
 /** `runFleetctl` runs a command line of fleetctl, and returns its status. */
 export async function runFleetctl(form: Form, words: string[]): Promise<number> {
   standWhereTyped()
-  const status = await main(words, io => new Chooser(form, io).io)
+  const status = await runProgram(words, new Chooser(form, programIo()).io)
   // A pipe may not have taken a long answer yet.
   await new Promise(resolve => process.stdout.write('', resolve))
   return status
