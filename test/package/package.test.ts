@@ -158,7 +158,6 @@ t.test("the manual's line installs the package from a git URL", async t => {
   const prefix = join(folder, 'from-git')
   const settings = {
     npm_config_prefix: prefix,
-    npm_config_omit: 'optional',
     npm_config_prefer_offline: 'true',
     URL: `git+file://${ROOT}`,
   }
