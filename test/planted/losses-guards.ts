@@ -79,6 +79,24 @@ export const GUARDS_LOSSES: readonly Mistake[] = [
     test: 'test/mesh/policy.test.ts',
   },
   {
+    name: 'deployKeyIsUnrestricted',
+    edits: edits('daemons/fleetctl/deploy-key/host/main.ts', ['isRestricted: true', 'isRestricted: false']),
+    test: 'daemons/fleetctl/deploy-key/host/main.test.ts',
+    grep: '/is restricted/',
+  },
+  {
+    name: 'deployKeyServesAnyApp',
+    edits: edits('daemons/fleetctl/deploy-key/host/main.ts', ['one.app === app && ', '']),
+    test: 'daemons/fleetctl/deploy-key/host/main.test.ts',
+    grep: '/other keys/',
+  },
+  {
+    name: 'deployKeyTakesAnyOption',
+    edits: edits('build/cluster/deploy-keys.ts', ['!OPTIONS.test(options)', 'false']),
+    test: 'build/cluster/host/deploy-keys.test.ts',
+    grep: '/is refused/',
+  },
+  {
     name: 'daemonDropsPolicy',
     edits: edits('daemons/mesh/kernel/plan.ts', [
       'settings.ports, firewall)',

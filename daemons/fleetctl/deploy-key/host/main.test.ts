@@ -9,12 +9,13 @@ import { tmpdir } from 'node:os'
 import { Readable } from 'node:stream'
 import { json } from 'node:stream/consumers'
 import t from 'tap'
-import { encodeDeployKeys } from '#lib/apps/deploy-keys.ts'
+import { DEPLOY_HOME, encodeDeployKeys } from '#lib/apps/deploy-keys.ts'
 import { ciScripts } from '../../../../test/lib/ci-page.ts'
 import { processIo } from '../../host/process.ts'
 import { main } from './main.ts'
 
 const MAIN = new URL('main.ts', import.meta.url).href
+const IMAGE = `${import.meta.dirname}/../../../../image`
 const KEY = { app: 'shop', fingerprint: 'SHA256:ab+/', options: '', key: 'ssh-ed25519 AAAA', label: 'ci "x"' }
 const BUSY = { kind: 'busy', reason: 'shop is being rolled out' }
 const UNCHANGED = { kind: 'unchanged', revision: 1, notes: [] }
@@ -91,6 +92,22 @@ t.test('a request goes on when nobody reads its output', async t => {
   for (const output of [child.stdout, child.stderr]) output.destroy()
   child.stdin.end('web=2')
   t.strictSame(await once(child, 'exit'), [40, null])
+})
+
+t.test('the account has the ID that the firewall refuses, and a shell that runs nothing else', async t => {
+  const shell = '/usr/lib/orlop/deploy/shell'
+  const read = path => JSON.parse(readFileSync(`${IMAGE}/${path}`, 'utf8'))
+  const uid = read('accounts.json').ids.users['orlop-deploy']
+  for (const userName of ['deploy', 'orlop-deploy']) {
+    const { realName: _, ...record } = read(`overlay/usr/lib/orlop/deploy/${userName}.user`)
+    const wanted = { userName, disposition: 'system', uid, gid: 65_534, homeDirectory: DEPLOY_HOME, shell }
+    t.strictSame(record, wanted)
+  }
+  for (const args of [[], ['-i'], ['-c', 'id'], ['-c', 'internal-sftp'], ['-c', 'orlop-redeploy a b', 'c']])
+    t.match(spawnSync(`${IMAGE}/overlay${shell}`, args, { encoding: 'utf8' }), {
+      status: 2,
+      stderr: /only takes the keys/,
+    })
 })
 
 t.test("the manual's loops try the next machine only if ssh has failed", async t => {
