@@ -97,7 +97,8 @@ await t.test('on one server', { timeout: 0 }, async t => {
   t.comment('what the key does not get')
   for (const words of ['', 'id', 'blog cms=2', `web=${registry}/other:1`, "'web=2; id'", "'web=$(id)'"])
     t.match(await sh(`${CI} ${deploy} ${words}`), /^2 .*This key only gives shop new images.\n$/, words)
-  t.match(await sh(`${CI} -s ${deploy} sftp`), /^2 "internal-sftp" names no service/)
+  // sshd drops the errors of a subsystem.
+  t.equal(await sh(`${CI} -s ${deploy} sftp`), '2 ')
   t.match(await sh(`${CI} ${deploy} cms=2`), /^1 cms: the app has no such service/)
   t.match(await sh(`${CI} ${deploy} web=trusted`), /^1 .*has the label orlop.trusted/s)
   t.match(await sh(`${CI} -tt ${deploy}`), /PTY allocation request failed/)
