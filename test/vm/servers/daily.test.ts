@@ -184,7 +184,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
     ann.env.ORLOP_HOME = home
     const type = typing(ann)
     t.match(await type('orlop status'), 'orlop cluster status')
-    await type('orlop up --instances 1')
+    await type('orlop up --quiet --instances 1')
     await ann.write({
       'compose.yaml': 'name: trial\nservices: {web: {image: busybox, init: true, command: sleep 1d}}\n',
     })
