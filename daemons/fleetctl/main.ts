@@ -1,4 +1,4 @@
-import { programIo } from './host/io.ts'
+import { endWithReader, processIo } from './host/process.ts'
 import { runProgram } from './program.ts'
 
 /**
@@ -8,7 +8,12 @@ import { runProgram } from './program.ts'
  * @returns the status of the process
  */
 export async function main(args: string[]): Promise<number> {
-  return await runProgram(args, programIo())
+  endWithReader()
+  return await runProgram(args, {
+    ...processIo(),
+    runApps: async (command, context) => (await import('./apps/host/run.ts')).runApps(command, context),
+    runDashboard: async context => (await import('./dashboard/host/run.ts')).runDashboard(context),
+  })
 }
 
 // Called as a file of its own, as tests do; in the binary, its entry calls `main`. No other program of the npm package may

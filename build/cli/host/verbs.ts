@@ -5,7 +5,7 @@ import type { FlagSpec, Flags } from '#lib/cli/flags.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Command } from '../../../daemons/fleetctl/command.ts'
 import { GLOBAL_FLAGS } from '../../../daemons/fleetctl/fleetctl-flags.ts'
-import { programIo } from '../../../daemons/fleetctl/host/io.ts'
+import { endWithReader, processIo } from '../../../daemons/fleetctl/host/process.ts'
 import { type Clusters, Failure, type Io } from '../../../daemons/fleetctl/io.ts'
 import { COMMANDS, runProgram } from '../../../daemons/fleetctl/program.ts'
 import { asCalled, IN_CHECKOUT } from '../calling.ts'
@@ -47,7 +47,15 @@ const VERBATIM = ['logs', 'journal', 'cat', 'events', 'export', 'cp']
 /** `runFleetctl` runs a command line of fleetctl, and returns its status. */
 export async function runFleetctl(form: Form, words: string[]): Promise<number> {
   standWhereTyped()
-  const status = await runProgram(words, new Chooser(form, programIo()).io)
+  endWithReader()
+  const io: Io = {
+    ...processIo(),
+    runApps: async (name, context) =>
+      (await import('../../../daemons/fleetctl/apps/host/run.ts')).runApps(name, context),
+    runDashboard: async context =>
+      (await import('../../../daemons/fleetctl/dashboard/host/run.ts')).runDashboard(context),
+  }
+  const status = await runProgram(words, new Chooser(form, io).io)
   // A pipe may not have taken a long answer yet.
   await new Promise(resolve => process.stdout.write('', resolve))
   return status
