@@ -106,6 +106,7 @@ const CHANGES: Record<string, Record<string, RegExp | null>> = {
     '': /\+ fresh +new:1\n.*note: a dry run does not pull new:1\./s,
     '--pull': /~ db +restarts if the pull gives another image\n/,
   },
+  redeploy: { shop: /^shop, revision 3\n/, 'shop web=3': /^shop, revision 3\n {2}~ web +image: web:3/ },
   rollback: {
     shop: /^shop, from revision 2 back to 1, deployed .*\n {2}~ web +image: web:1; environment: A\n$/,
   },
