@@ -313,10 +313,10 @@ test('after the last app no proxy runs, and no key is left', async t => {
 
 test('HAProxy accepts the texts that config.test.ts expects', async t => {
   const { folder } = cluster.fleet
-  for (const ending of ['list', 'acl', 'map']) await writeFile(`${folder}/empty.${ending}`, '')
+  for (const ending of ['list', 'acl', 'map', 'html']) await writeFile(`${folder}/empty.${ending}`, '')
   for (const name of ['routes.cfg', 'ports.cfg']) {
     const text = expectedText(`haproxy/${name}`)
-      .replaceAll(/\/run\/ingress\/\w+\.(list|acl|map)/g, `${folder}/empty.$1`)
+      .replaceAll(/\/run\/ingress\/\w+\.(list|acl|map|html)/g, `${folder}/empty.$1`)
       .replaceAll('192.0.2.53:53', first.proxy.nameServer)
     await writeFile(`${folder}/${name}`, text)
     const { status, stderr } = await tryTool(`${await findIngress()}/haproxy`, [
