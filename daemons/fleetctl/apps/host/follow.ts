@@ -80,8 +80,13 @@ export async function whenAvailable<T>(ask: () => Promise<T>, io: Io): Promise<T
     }
 }
 
-/** `begin` sends a change. It is not sent again, since a lost answer does not tell whether it was carried out. */
-export async function begin<T = AppBody>(name: string, send: () => Promise<T>, io: Io): Promise<T> {
+/** `begin` sends a change that is answered with the app. */
+export function begin(name: string, send: () => Promise<AppBody>, io: Io): Promise<AppBody> {
+  return sendOnce(name, send, io)
+}
+
+/** `sendOnce` sends a change. It is not sent again, since a lost answer does not tell whether it was carried out. */
+export async function sendOnce<T>(name: string, send: () => Promise<T>, io: Io): Promise<T> {
   const advice = `fleetctl apps ${name} shows whether the change has begun`
   using _ = beforeEnding(() => io.err(`\nInterrupted; ${advice}\n`))
   return await send().catch(error => {

@@ -7,7 +7,7 @@ import { Flags } from '#lib/cli/flags.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { Appd, appPath } from '../../apps/host/appd.ts'
-import { begin, follow, whenAvailable } from '../../apps/host/follow.ts'
+import { follow, sendOnce, whenAvailable } from '../../apps/host/follow.ts'
 import { linesText, planLines } from '../../apps/text.ts'
 import type { Context } from '../../command.ts'
 import { GLOBAL_FLAGS, readSettings } from '../../fleetctl-flags.ts'
@@ -116,7 +116,7 @@ async function ask(
   }
   const endAt = io.now() + BUSY_MS_MAX
   for (let told: string | undefined; ; await io.sleep(ASK_EACH_MS)) {
-    const answer = await whenAvailable(() => begin(request.app, send, io), io)
+    const answer = await whenAvailable(() => sendOnce(request.app, send, io), io)
     if (answer.kind !== 'busy' || io.now() >= endAt) return answer
     if (answer.reason !== told)
       io.err(linesText([`waiting for up to ${BUSY_MS_MAX / 60_000} minutes: ${answer.reason}`]))
