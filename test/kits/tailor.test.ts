@@ -138,7 +138,7 @@ t.test('user data is checked before anything is built', async t => {
   await t.rejects(build('empty'), { name: 'UserError', message: /\/empty is empty$/ })
   await t.rejects(build('bad', 'qcow2,iso'), {
     message: /cannot be used with --format iso/,
-    hint: /orlop-install -c/,
+    hint: /orlop-install -d DISK -c FILE/,
   })
   await t.rejects(build('bad', 'pxe'), { message: /cannot be used with --format pxe/, hint: /--machines/ })
   await t.rejects(build('bad', 'vagrant'), {
