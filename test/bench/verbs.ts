@@ -6,7 +6,7 @@ import { openServers } from '../cli/lib/servers.ts'
 import { installPackage } from '../vm/servers/lib/operator.ts'
 import { describeHost } from './host.ts'
 import { publish, runBench, saveResults } from './output.ts'
-import { measuredBy, paragraphs, table } from './tables.ts'
+import { formatGoals, measuredBy, paragraphs, table } from './tables.ts'
 import { median } from './timing.ts'
 
 const HELP = `Measures what the installed package's daily commands cost this computer, against a cluster of three with real daemons
@@ -65,13 +65,7 @@ async function main(): Promise<void> {
   const verbs = paragraphs(
     `${measuredBy('verbs', machine)} Medians of ${ROUNDS} rounds, with all child processes.`,
     table(
-      [
-        'command',
-        'SSH connections',
-        'processor',
-        "of that Compose's own",
-        `the rest; goal: at most ${SECONDS_MAX} s`,
-      ],
+      ['command', 'SSH connections', 'processor', "of that Compose's own", 'the rest'],
       rows.map(([what, { seconds, logins }, own]) => [
         what,
         `${logins}`,
@@ -79,7 +73,8 @@ async function main(): Promise<void> {
       ]),
     ),
   )
-  process.stdout.write(`${verbs}\n`)
+  const goals = formatGoals(rows.map(([what, { seconds }, own]) => [what, seconds - own, '≤', SECONDS_MAX]))
+  process.stdout.write(`${verbs}\n\n${goals}\n`)
   await saveResults('verbs', { apps, deploy, fleetctl, compose, machine })
   await publish({ verbs })
 }
