@@ -1,4 +1,4 @@
-// What the help says beyond a command's own text: its group, a page for each action, and what each deletes.
+// The help adds to a command's own text its group, a page for each action, and what each deletes.
 // host/help.test.ts demands these of every command.
 
 /** The page of a command's action. Its examples are those of the command that use the action. */
@@ -122,7 +122,7 @@ const KEYS_STAY =
   'No file. Machines stop trusting the old key once the change is published, and with it all that only it has signed.'
 const CACHE = 'Entries of the cache, when it grows beyond ORLOP_CACHE_MAX.'
 
-/** What each command or action deletes or overwrites. One whose effect is `reads` needs no line. */
+/** The things that each command or action deletes or overwrites. One whose effect is `reads` needs no line. */
 export const DELETES: Readonly<Record<string, string>> = {
   'cluster create': ERASES,
   'cluster add': ERASES,

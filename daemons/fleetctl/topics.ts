@@ -1,10 +1,10 @@
-// What the help says beyond a command's own text: its group, and what it deletes. help.test.ts demands
+// The help adds to a command's own text its group, and what it deletes. help.test.ts demands
 // both of every command.
 
 /** A part of the list of commands. */
 export interface Group {
   title: string
-  /** What the commands act on. */
+  /** The things that the commands act on. */
   about: string
   names: readonly string[]
 }

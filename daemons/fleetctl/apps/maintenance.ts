@@ -1,4 +1,4 @@
-// What fleetctl prints about maintenance.
+// fleetctl's lines about maintenance.
 
 import { portName } from '#lib/apps/access/published.ts'
 import { allRoutes } from '#lib/apps/ingress/rules.ts'

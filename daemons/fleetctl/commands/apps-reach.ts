@@ -22,7 +22,7 @@ fleetctl port-forward shop web 8000 0:9229`,
     usage: 'APP SOURCE TARGET',
     description: `One of SOURCE and TARGET is SERVICE:PATH, and the other is on this computer, or - for a tar. As with docker cp, the
 copy goes into a TARGET that is a folder, FOLDER/. means what is in FOLDER, and files of the same name are replaced.
-What you copy into a container is lost with it, unless it lies in a volume.
+A file that you copy into a container is lost with it, unless it lies in a volume.
 
 fleetctl cp shop web:/app/report.csv .
 fleetctl cp --chown 1000:1000 shop pictures/. web:/app/uploads
