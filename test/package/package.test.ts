@@ -114,6 +114,14 @@ t.test('the packed package, where it is installed', async t => {
     })
   })
 
+  await t.test("loads no fetch for a verb, which would take a tenth of the verb's time", async t => {
+    const hook = 'data:text/javascript,process.on("exit", () => console.error(process.moduleLoadList.join()))'
+    const program = join(place, 'node_modules/orlop/dist/orlop.js')
+    const { stderr } = await run(process.execPath, ['--import', hook, program, 'help', 'apps'], place)
+    t.match(stderr, /NativeModule http,/)
+    t.notMatch(stderr, /undici/)
+  })
+
   await t.test("reads the user's own files where the command is typed", async t => {
     await mkdir(join(place, 'image/variants'), { recursive: true })
     await writeFile(join(place, 'image/variants/lab.json'), '{ "why": "x", "name": "Lab", "colour": 1 }')

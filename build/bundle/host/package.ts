@@ -2,13 +2,14 @@
 
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { build } from 'esbuild'
+import { build, type Plugin } from 'esbuild'
 import { ARCHS, nodePackage } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { commitLines, PACKED_COMMIT } from '../../host/commit.ts'
 import { BUILD_PACKAGES, BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
+import { httpWithoutFetch, VERBS_ENTRY, verbsApart } from '../verbs.ts'
 import { bundleEach, DAEMON_LIBRARIES } from './binary.ts'
 import { bundleFleetctl } from './fleetctl.ts'
 import { pinnedPackage } from './locked.ts'
@@ -55,22 +56,26 @@ async function bundleHost(folder: string): Promise<string[]> {
     await readFile(join(root, 'package.json'), 'utf8'),
   )
   const pageInputs: string[] = []
-  const { metafile } = await build({
-    absWorkingDir: root,
-    entryPoints: PROGRAMS,
-    outdir: folder,
-    bundle: true,
-    splitting: true,
-    platform: 'node',
-    format: 'esm',
-    target: 'node24',
-    external: [...Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }), ...ABSENT],
-    banner: { js: COMMONJS },
-    metafile: true,
-    logLevel: 'warning',
-    plugins: [pageInside(pageInputs), threadInside()],
-  })
-  return [...Object.keys(metafile.inputs), ...pageInputs]
+  const bundle = async (entryPoints: Record<string, string>, plugins: Plugin[]): Promise<string[]> => {
+    const { metafile } = await build({
+      absWorkingDir: root,
+      entryPoints,
+      outdir: folder,
+      bundle: true,
+      splitting: true,
+      platform: 'node',
+      format: 'esm',
+      target: 'node24',
+      external: [...Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }), ...ABSENT],
+      banner: { js: COMMONJS },
+      metafile: true,
+      logLevel: 'warning',
+      plugins: [pageInside(pageInputs), threadInside(), ...plugins],
+    })
+    return Object.keys(metafile.inputs)
+  }
+  const programs = await bundle(PROGRAMS, [verbsApart()])
+  return [...programs, ...(await bundle(VERBS_ENTRY, [httpWithoutFetch()])), ...pageInputs]
 }
 
 /** npm packs no package-lock.json, and a server that gets these packages without npm has to verify them. */
