@@ -1,4 +1,5 @@
 // docs/ci.md on one server: its commands and both of its jobs as written, and all that the key must not get.
+// Then the second app of docs/staging.md.
 
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,10 +17,21 @@ const PAGE = await readFile(join(import.meta.dirname, '../../../docs/ci.md'), 'u
 const [KEYGEN, ADD, APPLY, SSH] = PAGE.match(/(?<=^\$ ).*/gm)
 const CI = 'ssh -o BatchMode=yes -i ~/shop-ci'
 
+/** An app that brings its own proxy, which wants the ports of the routes. */
+function proxied(image) {
+  return `name: shop
+services:
+  proxy: {image: "${image}", init: true, command: nc -ll -p 80 -e nc web 8000, ports: ["80:80", "443:443"]}
+  web: {image: "${image}", init: true, command: sh -c 'echo $$TAG > /index.html; exec httpd -f -p 8000 -h /'}
+x-routes:
+  - {from: "http://\${HOST}", to: "proxy:80"}
+`
+}
+
 /** Returns the address of a registry whose images print their tag, and run on unless it says `bad`. */
 async function serveImages(t, site, folder) {
   const { tools } = await openLaboratory()
-  const files = busyboxFiles(await readFile(tools.path('usr/bin/busybox')), ['sh', 'sleep'])
+  const files = busyboxFiles(await readFile(tools.path('usr/bin/busybox')), ['sh', 'sleep', 'nc', 'httpd'])
   const images = {}
   for (const tag of ['1', '2', 'sha-4f2a', 'sha-hub', 'sha-lab', 'bad', 'trusted']) {
     const Cmd = ['sh', '-c', `echo this is ${tag}; ${tag === 'bad' ? 'exit 3' : 'exec sleep 9999'}`]
@@ -152,4 +164,15 @@ await t.test('on one server', { timeout: 0 }, async t => {
   t.match(await sh(`${CI} orlop-${deploy} web=2`), /^255 .*Permission denied/)
   t.equal(await running(), 'TAG=1')
   t.equal(await ann.ssh(deploy, 'id -un'), 'deploy')
+
+  t.comment('staging as a second app, with a proxy of its own')
+  await ann.write({
+    'compose.yaml': proxied(`${registry}/shop:1`),
+    'staging.env': 'HOST=staging.shop.test\n',
+  })
+  const staged = await sh('orlop deploy -p shop-staging --env-file staging.env --yes --tag web=sha-4f2a')
+  t.match(staged, /^0 .*plain HTTP.*shop-staging runs revision 1\n/s)
+  t.equal(await ann.ssh(core, 'curl -s -H "Host: staging.shop.test" 127.0.0.1'), 'sha-4f2a')
+  t.match(await sh('orlop undeploy shop-staging --delete-data --yes'), /^0 /)
+  t.equal(await running(), 'TAG=1')
 })
