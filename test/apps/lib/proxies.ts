@@ -37,9 +37,17 @@ export async function visit(
   port: number,
   more: { ca?: string; headers?: object; method?: string; signal?: AbortSignal; localAddress?: string } = {},
 ): Promise<Visit> {
-  const { protocol, hostname, pathname } = new URL(url)
+  const { protocol, hostname, pathname, search } = new URL(url)
   const headers = { host: hostname, ...more.headers }
-  const options = { ...more, host, port, path: pathname, headers, servername: hostname, agent: false }
+  const options = {
+    ...more,
+    host,
+    port,
+    path: pathname + search,
+    headers,
+    servername: hostname,
+    agent: false,
+  }
   const [answer] = await once((protocol === 'https:' ? requestTls : request)(options).end(), 'response')
   const serial = (answer.socket as TLSSocket).getPeerCertificate?.().serialNumber ?? ''
   return { status: answer.statusCode, headers: answer.headers, serial, body: await text(answer) }
