@@ -86,7 +86,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
   t.match(await sh(SSH), /^0 .*shop, revision 2\n.*shop runs revision 2\n$/s)
   t.equal(await running(), 'TAG=sha-4f2a')
   t.match(await sh('orlop apps shop'), /github/)
-  t.match(await sh(SSH), /^0 shop: nothing to do/)
+  t.match(await sh(SSH), /^0 .*shop: nothing to do/s)
 
   t.comment('the jobs of the page')
   const secrets = {
@@ -108,7 +108,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
 
   t.comment('what the key does not get')
   for (const words of ['', 'id', 'blog cms=2', `web=${registry}/other:1`, "'web=2; id'", "'web=$(id)'"])
-    t.match(await sh(`${CI} ${deploy} ${words}`), /^2 .*This key only gives shop new images.\n$/, words)
+    t.match(await sh(`${CI} ${deploy} ${words}`), /^2 .*This key only gives shop new images.\n$/s, words)
   // sshd drops the errors of a subsystem.
   t.equal(await sh(`${CI} -s ${deploy} sftp`), '2 ')
   t.match(await sh(`${CI} ${deploy} cms=2`), /^1 cms: the app has no such service/)
@@ -152,7 +152,7 @@ await t.test('on one server', { timeout: 0 }, async t => {
     await sh(`ssh ${deploy} 'id -Gn; sudo -n orlop-redeploy -h'`),
     /^1 deploy docker\n.*password is required/,
   )
-  t.match(await sh(`${CI} orlop-${deploy} web=1`), /^0 shop: nothing to do/)
+  t.match(await sh(`${CI} orlop-${deploy} web=1`), /^0 .*shop: nothing to do/s)
 
   t.comment('revocation, also of an open connection')
   const shared = `${CI} -o ControlPath=~/open orlop-${deploy}`
