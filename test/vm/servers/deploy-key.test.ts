@@ -68,7 +68,10 @@ await t.test('on one server', { timeout: 0 }, async t => {
     new Promise(resolve => {
       const options = { cwd: ann.folder, env: { ...env, ...more } }
       execFile('bash', ['-eo', 'pipefail', '-c', `exec 2>&1 < /dev/null\n${line}`], options, (error, out) => {
-        console.log(`$ ${line}\n${out}status ${error?.code ?? 0}`.replaceAll(/^/gm, '# '))
+        // ssh ends its own lines with CR LF, and tap's reader stops at a CR within a line.
+        console.log(
+          `$ ${line}\n${out.replaceAll('\r', '')}status ${error?.code ?? 0}`.replaceAll(/^/gm, '# '),
+        )
         resolve(`${error?.code ?? 0} ${out}`)
       })
     })
