@@ -64,6 +64,14 @@ export class Store {
     await this.v3.call(Lease.method.leaseGrant, { ID: id, TTL: BigInt(seconds) })
   }
 
+  async revoke(id: bigint): Promise<void> {
+    await this.v3.call(Lease.method.leaseRevoke, { ID: id })
+  }
+
+  async leases(): Promise<bigint[]> {
+    return (await this.v3.call(Lease.method.leaseLeases, {})).leases.map(({ ID }) => ID)
+  }
+
   /** `secondsOf` is -1 for a lease that does not exist. */
   async secondsOf(id: bigint): Promise<number> {
     return Number((await this.v3.call(Lease.method.leaseTimeToLive, { ID: id })).TTL)

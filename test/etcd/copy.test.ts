@@ -139,20 +139,50 @@ t.test('keys that v2 cannot hold are named before anything is written', async t 
   t.strictSame([status, (await original.v2.get('/')).index], [1, before])
 })
 
-t.test('neither the end nor the renewal of a TTL is a change', async t => {
-  await ours.v2.set('/ttl/renewed', 'r', { ttlSeconds: 2 })
-  await ours.v2.set('/ttl/z/ending', 'e', { ttlSeconds: 2 })
-  // The leases are granted by then, and run out before the keys arrive.
-  const url = await relayTo(t, original, '/ttl/renewed', async () => {
-    await ours.v2.refresh('/ttl/renewed', 1000)
-    await until(
-      'the end of the key',
-      async () => (await ours.v2.get('/ttl/z')).node.nodes === null || undefined,
-    )
-  })
-  t.match(await copy(ours, { url }, '--from-api 2 --prefix /ttl'), { status: 0 })
-  t.strictSame((await original.lines('/ttl')).slice(0, 2), ['/ttl/renewed=r*', '/ttl/z/='])
-})
+t.test(
+  'a renewal is no change but is told, and a lease that ends before its keys arrive is replaced',
+  async t => {
+    await ours.v2.set('/renewal/renewed', 'r', { ttlSeconds: 500 })
+    await ours.v2.set('/renewal/unchanged', 'u', { ttlSeconds: 500 })
+    const before = new Set(await original.leases())
+    const url = await relayTo(t, original, '/renewal/renewed', async () => {
+      await ours.v2.refresh('/renewal/renewed', 1000)
+      const granted = (await original.leases()).filter(id => !before.has(id))
+      t.equal(granted.length, 2)
+      for (const id of granted) await original.revoke(id)
+    })
+    t.match(await copy(ours, { url }, '--from-api 2 --prefix /renewal'), {
+      out: /^Copied 2 keys .*\nThe source renewed 1 key meanwhile\. .*; renew it there\.\n$/s,
+      status: 0,
+    })
+    const kvs = await original.kvs('/renewal')
+    t.equal(kvs.length, 2)
+    for (const { lease } of kvs) t.ok(isAbout(await original.secondsOf(lease), 500))
+  },
+)
+
+t.test(
+  'the end of a TTL is no change, and a renewed key whose copy has expired is written again',
+  async t => {
+    // So large a value has a request of its own, which follows that of the keys with a TTL.
+    await ours.v2.set('/ttl/zz', 'last'.repeat(150_000))
+    const ttlSeconds = Math.ceil(patience(3_000) / 1000)
+    for (const key of ['/ttl/renewed', '/ttl/z/ending']) await ours.v2.set(key, 'v', { ttlSeconds })
+    const url = await relayTo(t, original, 'lastlast', async () => {
+      await ours.v2.refresh('/ttl/renewed', 1000)
+      await until('the end of the keys', async () => {
+        const isOver = (await ours.v2.get('/ttl/z')).node.nodes === null
+        return (isOver && (await original.kvs('/ttl')).length === 0) || undefined
+      })
+    })
+    const flags = `--from-api 2 --prefix /ttl --json --command-timeout ${10 * ttlSeconds}s`
+    const { out, status } = await copy(ours, { url }, flags)
+    t.match({ status, ...JSON.parse(out) }, { status: 0, keys: 3, renewed: 0 })
+    t.strictSame((await original.lines('/ttl')).slice(0, 2), ['/ttl/renewed=v*', '/ttl/z/='])
+    const [renewed] = await original.kvs('/ttl/renewed')
+    t.ok(isAbout(await original.secondsOf(renewed!.lease), 1000))
+  },
+)
 
 t.test('each side has its own TLS and password, by variable or prompt', async t => {
   const folder = await ownFolder(t)

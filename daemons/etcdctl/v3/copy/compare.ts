@@ -41,6 +41,12 @@ export type Finding = 'same' | 'implied' | 'expired' | 'lacking' | 'sourceChange
 /** TTLs are whole seconds, a lease has at least two, and the servers look for expired ones now and then. */
 const EXPIRY_SLACK_MS = 4_000
 
+/** `isRenewed` tells whether a key will outlive its copy, which has the time that was left when it was written. */
+export function isRenewed({ source, copy }: Pair): boolean {
+  if (source?.life === undefined || copy?.life === undefined) return false
+  return source.life.endMs > copy.life.endMs + EXPIRY_SLACK_MS
+}
+
 /** `judge` compares the two sides of a name. The length of a TTL does not count, since a renewal is not a change. */
 export function judge({ from, to }: Plan, { source, copy }: Pair, history: History, nowMs: number): Finding {
   const isDue = (endMs = Infinity): boolean => endMs <= nowMs + EXPIRY_SLACK_MS

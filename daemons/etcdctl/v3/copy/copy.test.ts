@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type History, inPairs, judge } from './compare.ts'
+import { type History, inPairs, isRenewed, judge } from './compare.ts'
 import { Copy } from './copy.ts'
 import { type Api, type Entry, inBatches, shown } from './entry.ts'
 import { HiddenNames } from './hidden.ts'
@@ -100,6 +100,14 @@ t.test('a difference is blamed on the side that made it, and time on neither', a
   t.equal(find(undefined, life(1n, 1_000)), 'expired')
   t.equal(find(undefined, life(1n)), 'sourceChanged')
   t.equal(find(undefined, { stamp: 2 }), 'destinationChanged')
+})
+
+t.test('a key counts as renewed if it outlives its copy by more than rounding explains', async t => {
+  const copy = entry('/k', life(1n, 10_000))
+  const renewed = (endMs: number) => isRenewed({ source: entry('/k', life('/k', endMs)), copy })
+  t.strictSame([5_000, 12_000, 15_000].map(renewed), [false, false, true])
+  t.notOk(isRenewed({ source: entry('/k', life('/k')), copy: undefined }), 'it will be written again')
+  t.notOk(isRenewed({ source: entry('/k'), copy: entry('/k') }))
 })
 
 t.test('batches are bounded by keys and bytes', async t => {

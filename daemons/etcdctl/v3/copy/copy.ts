@@ -1,4 +1,4 @@
-import { type History, inPairs, judge } from './compare.ts'
+import { type History, inPairs, isRenewed, judge } from './compare.ts'
 import { CopyError, type Entry, inBatches, isDirectory, type Life, shown } from './entry.ts'
 import { fateOf, Inspector, type Plan } from './plan.ts'
 import type { Destination, Source } from './sides.ts'
@@ -25,6 +25,8 @@ export interface Outcome {
   /** fleet's keys with a TTL. */
   leftOut: number
   expired: number
+  /** The keys that were renewed at the source after they were read, so that their copies expire sooner. */
+  renewed?: number
 }
 
 /** The objections that one line names. */
@@ -36,7 +38,7 @@ export class Copy {
   readonly #plan: Plan
   readonly #around: Surroundings
   readonly #ends = new Map<Life['id'], number>()
-  readonly #outcome: Outcome = { revision: 0, keys: 0, bytes: 0, leases: 0, leftOut: 0, expired: 0 }
+  readonly #outcome = { revision: 0, keys: 0, bytes: 0, leases: 0, leftOut: 0, expired: 0, renewed: 0 }
 
   constructor(plan: Plan, around: Surroundings) {
     this.#plan = plan
@@ -120,6 +122,7 @@ export class Copy {
         )
       }
       if (finding === 'expired' && !isDirectory(entry)) this.#outcome.expired++
+      if (isRenewed(pair)) this.#outcome.renewed++
       if (pair.source === undefined) continue
       this.#outcome.keys++
       this.#outcome.bytes += entry.name.length + entry.value.length

@@ -3,7 +3,7 @@ import { OUR_HIDDEN } from './hidden.ts'
 import type { Plan } from './plan.ts'
 
 /** `notesOn` lists the things that a copy did not take along. */
-export function notesOn({ from, to }: Plan, { keys, leftOut, expired }: Outcome): string[] {
+export function notesOn({ from, to }: Plan, { keys, leftOut, expired, renewed = 0 }: Outcome): string[] {
   const hidden = `${OUR_HIDDEN.join(', ')} and the _config and _state of discovery tokens`
   return [
     keys === 0 &&
@@ -12,6 +12,8 @@ export function notesOn({ from, to }: Plan, { keys, leftOut, expired }: Outcome)
     expired > 0 && `${counted(expired, 'key')} expired meanwhile.`,
     from === 2 && `v2 lists no names that begin with _. The copy knows ${hidden}; copy others by --prefix.`,
     `${from === 2 && to === 2 ? 'Indexes' : 'Revisions'}, users, roles and passwords are not copied.`,
+    renewed > 0 &&
+      `The source renewed ${counted(renewed, 'key')} meanwhile. The destination has the older, shorter TTL; renew it there.`,
   ].filter(note => note !== false)
 }
 
