@@ -170,6 +170,7 @@ export const LISTED: readonly Listed[] = [
     'leader',
     'restart',
     'drain-routes',
+    'answers',
     'backup-removals',
     'backup-transfers',
     'backup-drill',

@@ -21,6 +21,7 @@ import { Docker } from '../docker/host/docker.ts'
 import { Users } from '../docker/host/users.ts'
 import { LocalFleet } from '../fleet/host/fleet.ts'
 import { hostNamesFrom } from '../fleet/host/names.ts'
+import { noteAnswers } from '../ingress/host/ask.ts'
 import { Ingress } from '../ingress/host/ingress.ts'
 import { Leader } from '../leader/leader.ts'
 import { PlannedRestart } from '../restart/restart.ts'
@@ -56,18 +57,11 @@ export async function runDaemon(
   const { sites, monitor, fleet } = clusterParts({ machineId, docker, keys, store }, around, meshSocket)
   const [mesh, users] = [new Mesh(meshSocket), new Users(docker)]
   const machine = { id: machineId, name: around.hostName }
-  const data = new AppData({
-    root,
-    machine,
-    volumes: docker,
-    fetchUpload: async seed => sites.upload(seed),
-    userOf: service => users.of(service),
-    apps: () => store.apps(),
-    log,
-  })
+  const data = openData({ root, machine, volumes: docker, log }, { sites, users, store })
   const imageParts = await openImageParts({ machineId, docker, keys, store, fleet, sites }, around, signal)
   const { images, courier, fetch } = imageParts
-  const units = new Units({ root, docker, images: { fetch }, mesh, store, data, monitor, users })
+  const view = () => fleet.view()
+  const units = new Units({ root, docker, images: { fetch }, mesh, store, data, monitor, users, view })
   const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
   const shared = { machine, keys, etcd: settings, store, fleet, docker, data, users, signal }
   const backups = await openBackups({ ...shared, images: imageParts.forBackups }, around)
@@ -92,9 +86,8 @@ export async function runDaemon(
     log,
   )
   void store.run(signal)
-  void new Leader({ store, keys, fleet, siteOf: id => sites.of(id), clock, machineId, log, watchers }).run(
-    signal,
-  )
+  const leading = { watchers, noteAnswers: noteAnswers.bind(null, around.proxy.nameServer) }
+  void new Leader({ ...own, ...leading, siteOf: id => sites.of(id), clock, log }).run(signal)
   void ingress.run(signal)
   void restart.run(signal)
   void monitor.run(signal)
@@ -109,6 +102,18 @@ export async function runDaemon(
   images.close()
   await imageParts.records.save()
   return status
+}
+
+function openData(
+  options: Pick<ConstructorParameters<typeof AppData>[0], 'root' | 'machine' | 'volumes' | 'log'>,
+  { sites, users, store }: { sites: Sites; users: Users; store: AppStore },
+): AppData {
+  return new AppData({
+    ...options,
+    fetchUpload: async seed => sites.upload(seed),
+    userOf: service => users.of(service),
+    apps: () => store.apps(),
+  })
 }
 
 /** `clusterParts` returns the three that know the other machines. Each needs another of them. */

@@ -37,6 +37,8 @@ export interface LeaderOptions {
   machineId: string
   log(line: string): void
   watchers?: readonly Watcher[]
+  /** Adds to a head, before it is written, how the app's routes answer. */
+  noteAnswers?(before: AppState, head: Head): Promise<Head>
   /** Replaces `next`, so that the simulation can plant mistakes. */
   decide?: typeof next
 }
@@ -173,7 +175,8 @@ export class Leader {
     const { store, fleet, log } = this.#options
     if (head === null) return await store.remove(before)
     if (head !== undefined) {
-      const app = await store.write(before.name, before, await this.#withLines(head, blamed))
+      const noted = (await this.#options.noteAnswers?.(before, head)) ?? head
+      const app = await store.write(before.name, before, await this.#withLines(noted, blamed))
       if (head.phase === before.head.phase) return
       log(`${app.name}: ${head.phase}${head.target === 0 ? '' : `, revision ${head.target}`}`)
       if (['running', 'failed', 'removed'].includes(head.phase)) await store.prune(app)

@@ -54,6 +54,8 @@ export interface Head {
   earlierPoint?: string
   /** The leader's notes on slow work. They hold only while `during` is the `Timers.keyOf` of this head. */
   work?: { during: string; notes: WorkNote[] }
+  /** The routes, each as host and path, that answered below 500 just before the roll-out from `good` to `target`. */
+  answered?: { good: number; target: number; routes: string[] }
   /** The app's routes answer 503. It is of no revision, and ends when the app is undeployed. */
   maintenance?: Maintenance
 }

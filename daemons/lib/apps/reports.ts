@@ -10,10 +10,20 @@ export interface ContainerReport {
   unhealthy?: string
   /** The line of a starting container whose port is closed. */
   closed?: string
+  /** A new version is held back for this, and `closed` has its text. With `failedAfterMs` its time is up. */
+  badAnswer?: BadAnswer & { failedAfterMs?: number }
   memoryBytes?: number
   /** How often it has started again after an `Exit`. */
   restarts: number
   lastExit?: Exit
+}
+
+/** `BadAnswer` is for people. Alerts take only its `text`, since the `words` are the container's. */
+export interface BadAnswer {
+  /** Such as `http://blog.test answers 500`. */
+  text: string
+  /** The page's heading or first words; `''` if it has none. */
+  words: string
 }
 
 /** `Exit` is an end that nobody asked for, or the stop of an unhealthy container. */
@@ -47,15 +57,21 @@ function isValid({
   container,
   unhealthy = '',
   closed = '',
+  badAnswer = { text: '', words: '' },
   memoryBytes = 0,
   restarts,
   lastExit,
 }: ContainerReport): boolean {
   const numbers = [memoryBytes, restarts, ...(lastExit === undefined ? [] : [lastExit.at, lastExit.status])]
   return (
-    [container, unhealthy, closed].every(text => typeof text === 'string') &&
+    [container, unhealthy, closed, badAnswer.text, badAnswer.words].every(text => typeof text === 'string') &&
     numbers.every(Number.isSafeInteger)
   )
+}
+
+/** `badAnswerLine` joins both parts. */
+export function badAnswerLine({ text, words }: BadAnswer): string {
+  return words === '' ? text : `${text}: ${words}`
 }
 
 /** `exitText` says how a container ended, after `it`. */

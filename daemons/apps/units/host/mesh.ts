@@ -16,14 +16,14 @@ export class Mesh {
 
   /**
    * Returns when every machine that is up has heard of it. Such a drain only holds a starting container back: its name
-   * still leads to it while it has no healthy instance.
+   * still leads to it while it has no healthy instance. Without `isStarting` it does not.
    *
    * `filter` takes an ID, and returns when this machine's kernel keeps that container within its Compose networks.
    */
-  async set(kind: 'drain' | 'undrain' | 'filter', container: string): Promise<void> {
+  async set(kind: 'drain' | 'undrain' | 'filter', container: string, isStarting = true): Promise<void> {
     await this.#ask('/v1/commands', {
       method: 'POST',
-      body: JSON.stringify({ kind, container, isStarting: true }),
+      body: JSON.stringify({ kind, container, isStarting }),
     })
   }
 

@@ -84,6 +84,18 @@ export class Monitor {
     if (report === undefined || report.closed === line) return
     if (line === undefined) delete report.closed
     else report.closed = line
+    delete report.badAnswer
+    this.#wakeup.request()
+  }
+
+  /** Notes why a unit whose port is open still waits, until `setClosed`. A page may have a time in it, so its first words stay. */
+  setBadAnswer(unit: string, answer: NonNullable<ContainerReport['badAnswer']>): void {
+    const report = this.#history.reports.get(unit)
+    const { text, failedAfterMs } = report?.badAnswer ?? {}
+    if (report === undefined || (text === answer.text && failedAfterMs === answer.failedAfterMs)) return
+    // An older leader knows only this field, and fails the roll-out at its deadline.
+    report.closed = answer.text
+    report.badAnswer = answer
     this.#wakeup.request()
   }
 

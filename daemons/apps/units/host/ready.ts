@@ -34,6 +34,8 @@ export interface Start {
   progress(line: string): void
   /** Gets the line about closed ports, at each look. */
   onClosed(line: string): void
+  /** Judges a container without a health check, once its port is open. It spaces its own requests. */
+  answersWell?(details: ContainerDetails): Promise<boolean>
 }
 
 /**
@@ -77,10 +79,10 @@ class Ports {
   }
 
   async pass(details: ContainerDetails): Promise<boolean> {
-    const { root, clock, progress, onClosed, reread } = this.#start
+    const { root, clock, progress, onClosed, reread, answersWell } = this.#start
     const { readyPorts, arePortsOptional } = this.#service
     this.#firstAt ??= clock.now()
-    if (await answers(details, readyPorts)) return true
+    if (await answers(details, readyPorts)) return (await answersWell?.(details)) ?? true
     if (arePortsOptional && clock.now() - this.#firstAt >= OPTIONAL_MS_MAX) return true
     if (++this.#misses % MISSES_TOLD !== 0) return false
     const line = closedLine(this.#service, await new Inside(root, details).ports())

@@ -20,6 +20,7 @@ import type { Images } from '../../docker/host/images.ts'
 import { READER_LABEL, Users } from '../../docker/host/users.ts'
 import type { ContainerRequest } from '../../docker/shapes.ts'
 import type { AppStore } from '../../store/store.ts'
+import { Answers, type AnswersOptions } from './answers.ts'
 import { Copies, type Copy } from './copies.ts'
 import type { Mesh } from './mesh.ts'
 import type { Monitor } from './monitor.ts'
@@ -40,7 +41,8 @@ export interface UnitsOptions {
   mesh: Pick<Mesh, 'set'>
   store: Pick<AppStore, 'read' | 'apps' | 'unreadable'>
   data: Pick<AppData, 'checkData'> & Partial<Pick<AppData, 'admit' | 'checkPaths'>>
-  monitor?: Pick<Monitor, 'follow' | 'setClosed'>
+  monitor?: Pick<Monitor, 'follow' | 'setClosed'> & AnswersOptions['monitor']
+  view?: NonNullable<AnswersOptions['view']>
   users?: Users
   clock?: Clock
 }
@@ -161,8 +163,10 @@ export class Units {
     const { root, docker, mesh, monitor } = this.#options
     const instance = parse(unit)
     const { service } = (await this.#copies.read(instance)) ?? (await this.#copyOf(instance))
+    const answers = new Answers({ ...this.#options, clock: this.#clock, instance, service, progress })
     const own = {
       name: containerName(instance),
+      answersWell: answers.pass.bind(answers),
       reread: async () => (await this.#copyOf(instance)).service,
       onClosed: (line: string) => monitor?.setClosed(unit, line),
     }

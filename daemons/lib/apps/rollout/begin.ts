@@ -134,7 +134,7 @@ export function headForAgain(app: AppState, service: string): Head {
 
 /** `settled` drops the fields that belong to one command. */
 export function settled({ newHome: _home, seed: _seed, deletesData: _deletes, ...rest }: Head): Head {
-  const { transfer: _transfer, needsPoint: _needs, ...head } = rest
+  const { transfer: _transfer, needsPoint: _needs, answered: _answered, ...head } = rest
   return head
 }
 

@@ -3,7 +3,7 @@
 import { isRestarting } from '../../fleet/drain.ts'
 import type { RolloutFailure } from '../head.ts'
 import { instanceOf } from '../names.ts'
-import { exitText } from '../reports.ts'
+import { badAnswerLine, exitText } from '../reports.ts'
 import type { Revision } from '../revision.ts'
 import { settled } from './begin.ts'
 import { becoming, type Decision } from './steps.ts'
@@ -66,18 +66,23 @@ export function isStalled({ task, now, progressAt }: Timers): boolean {
   return task !== 'running' && now - progressAt >= STALL_MS_MAX
 }
 
-/** `faultOf` finds a new unit that has failed or keeps ending. A machine's death or restart is neither. */
+/** `faultOf` finds a new unit that has failed, keeps ending or answers badly. A machine's death or restart is neither. */
 export function faultOf(app: AppState, target: Revision, view: FleetView, timers: Timers): Fault | undefined {
   for (const { service, unit } of newUnits(app, target, view))
     for (const report of reportsOf(view, unit)) {
       if (report === undefined || isRestarting(view.machines.get(report.machineID ?? '')!)) continue
       const where = { service, unit, machineId: report.machineID }
-      const exit = containerOf(view, unit, report.machineID)?.lastExit
+      const { lastExit: exit, badAnswer } = containerOf(view, unit, report.machineID) ?? {}
       const cause = exit?.cause === 'memory' ? `: it ${exitText(exit)}` : ''
       if (stateOn(report) === 'failed')
         return { ...where, reason: report.reason || `it exited with an error${cause}` }
       if ((timers.endings.get(`${unit} ${report.machineID}`) ?? 0) >= ENDINGS_MAX)
         return { ...where, reason: `it exited ${ENDINGS_MAX} times${cause}` }
+      // A report may outlast its container, and a unit that has passed has answered well.
+      if (badAnswer?.failedAfterMs !== undefined && stateOn(report) === 'starting') {
+        const summary = `${badAnswer.text} after ${badAnswer.failedAfterMs / 1000} s, and revision ${app.head.good} did not`
+        return { ...where, summary, reason: badAnswerLine({ text: summary, words: badAnswer.words }) }
+      }
     }
   return undefined
 }

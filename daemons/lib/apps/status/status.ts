@@ -4,7 +4,7 @@ import { maintenanceOf } from '../ingress/maintenance.ts'
 import type { IngressView } from '../ingress/records.ts'
 import { withoutSecrets } from '../ingress/rules.ts'
 import { ingressOf } from '../ingress/status.ts'
-import { exitText } from '../reports.ts'
+import { badAnswerLine, exitText } from '../reports.ts'
 import type { Revision, Service } from '../revision.ts'
 import { waitingFor } from '../rollout/next.ts'
 import { isOneOff } from '../rollout/once.ts'
@@ -178,7 +178,8 @@ function whyShort(
   }
   if (worst === undefined)
     return plain(phase === 'failed' ? 'was not started, because the roll-out failed' : 'waits for its turn')
-  const { unit, state, machine, unhealthy, closed, lastExit } = worst
+  const { unit, state, machine, unhealthy, badAnswer, lastExit } = worst
+  const closed = badAnswer === undefined ? worst.closed : badAnswerLine(badAnswer)
   if (state === 'stopped') return plain(`was stopped; ${start}`)
   if (machine === undefined) {
     const text = view.units.get(unit)?.reason
