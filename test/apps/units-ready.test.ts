@@ -2,8 +2,10 @@ import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import t, { type Test } from 'tap'
-import { type Listing, outdatedIn } from '../../daemons/apps/units/addresses.ts'
+import { Wakeup } from '#lib/time/wakeup.ts'
+import { type Listing, outdatedIn, unreachableIn } from '../../daemons/apps/units/addresses.ts'
 import { followForNginx } from '../../daemons/apps/units/host/nginx.ts'
+import { untilPassed } from '../../daemons/apps/units/host/ready.ts'
 import { revisionOf } from '../lib/apps/revisions.ts'
 import { openMachine } from './units-machine.ts'
 
@@ -55,6 +57,27 @@ t.test('without a check a container must still run 5 s after it got its names', 
   m.play(() => m.fake.end(NAME, 3))
   await t.rejects(m.ready(UNIT), { message: 'the container exited with status 3' })
 })
+
+t.test(
+  "Docker's events end the wait for a look, and a container is reported as soon as it serves",
+  async t => {
+    const m = await created(t, {})
+    const [news, served] = [new Wakeup(), []]
+    const inspect = m.docker.inspectContainer.bind(m.docker)
+    m.docker.inspectContainer = async name => {
+      const details = await inspect(name)
+      if (details.State.Status === 'created') news.request(m.start())
+      return details
+    }
+    const [{ services }, mesh] = [revisionOf({ web: {} }), { set: async () => {} }]
+    const onServing = () => served.push(m.world.now)
+    await untilPassed(
+      { ...m, mesh, name: NAME, service: services[0], news, onServing },
+      new AbortController().signal,
+    )
+    t.strictSame([served, m.world.now], [[0], 5000])
+  },
+)
 
 t.test('a container that ends with 0 has passed, although Docker calls it unhealthy', async t => {
   const m = await created(t, CHECKED)
@@ -147,6 +170,12 @@ t.test('only a change of another service of the same app outdates a container', 
     'front',
   ])
   t.strictSame(after(listed('x', 'app.shop', '3', 'starting', 'there')), ['front'], 'its name gives it')
+})
+
+t.test('a machine is unreachable only if all its containers are', async t => {
+  const states = ['a unreachable', 'b unreachable', 'b healthy', 'c drained'].map(line => line.split(' '))
+  const instances = states.map(([machine, state]) => ({ machine, state }))
+  t.strictSame([...unreachableIn({ rev: '', instances })], ['a'])
 })
 
 t.test('nginx gets its signal once it can take it, and no other program gets one', async t => {

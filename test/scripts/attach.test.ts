@@ -16,6 +16,9 @@ echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
 [ "$1" != kill ] || echo killed >&5
 [ "$2" != broken ] || { echo 'port is already allocated' >&2; exit 1; }
 `
+const SYSTEMCTL = `#!/bin/sh
+[ "$*" = 'is-active shop.web.r2@1.service' ] && echo deactivating || echo active
+`
 const upgraded = kind =>
   `HTTP/1.1 101 UPGRADED\r\nContent-Type: application/vnd.docker.${kind}-stream\r\n\r\n`
 const WAITING = 'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n'
@@ -36,8 +39,8 @@ async function taken(stream, size) {
 
 /** Starts the script. The test plays Docker on `output` and `end`. */
 function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING], env = {} } = {}) {
-  const root = t.testdir({ usr: { bin: { docker: DOCKER } }, calls: '' })
-  chmodSync(join(root, 'usr/bin/docker'), 0o755)
+  const root = t.testdir({ usr: { bin: { docker: DOCKER, systemctl: SYSTEMCTL } }, calls: '' })
+  for (const program of ['docker', 'systemctl']) chmodSync(join(root, 'usr/bin', program), 0o755)
   const child = spawn(SCRIPT, ['start', '--attach', name], {
     env: { PATH: process.env.PATH, LANG: 'C.UTF-8', ORLOP_HEALTH_ROOT: root, LISTEN_FDS: '2', ...env },
     stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
@@ -79,6 +82,16 @@ t.test('it starts the container, copies both streams, and exits with its status'
     /^POST \/containers\/web\.1\/attach\?/,
     /^POST \/containers\/web\.1\/wait\?condition=next-exit /,
   ])
+})
+
+t.test('an end by the stop signal is a failure, unless the unit stops', async t => {
+  for (const [name, status, code] of [
+    ['shop.web.r2.1', 143, 0],
+    ['shop.web.r2.1', 137, 137],
+    ['shop.web.r2.1', 1, 1],
+    ['shop.web.r2.2', 143, 143],
+  ])
+    await t.test(`${name}, ${status}`, async t => t.match(await attach(t, { name }).ended(status), { code }))
 })
 
 t.test('any bytes in frames of any size arrive, and a zero ends a line', async t => {

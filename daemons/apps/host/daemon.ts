@@ -26,6 +26,7 @@ import { Ingress } from '../ingress/host/ingress.ts'
 import { Leader } from '../leader/leader.ts'
 import { PlannedRestart } from '../restart/restart.ts'
 import { AppStore } from '../store/store.ts'
+import { type Listing, unreachableIn } from '../units/addresses.ts'
 import { Mesh } from '../units/host/mesh.ts'
 import { Monitor, type MonitorOptions } from '../units/host/monitor.ts'
 import { followForNginx } from '../units/host/nginx.ts'
@@ -54,7 +55,11 @@ export async function runDaemon(
   const { keys } = await openEtcd(settings, log)
   const store = new AppStore({ keys, clock, log })
   const docker = new Docker(`${root}/run/docker.sock`)
-  const { sites, monitor, fleet } = clusterParts({ machineId, docker, keys, store }, around, meshSocket)
+  const { sites, monitor, fleet, onListing } = clusterParts(
+    { machineId, docker, keys, store },
+    around,
+    meshSocket,
+  )
   const [mesh, users] = [new Mesh(meshSocket), new Users(docker)]
   const machine = { id: machineId, name: around.hostName }
   const data = openData({ root, machine, volumes: docker, log }, { sites, users, store })
@@ -92,7 +97,7 @@ export async function runDaemon(
   void restart.run(signal)
   void monitor.run(signal)
   void keepLoginWarning({ keys, version: () => readVersion(root) }, around, signal)
-  void followForNginx({ mesh, docker, machineId, log }, signal)
+  void followForNginx({ mesh, docker, machineId, log, onListing }, signal)
   for (const address of addresses) await server.listen(address)
   const hasMoved = async (): Promise<boolean> =>
     JSON.stringify(await readEtcd().catch(() => settings)) !== JSON.stringify(settings)
@@ -128,14 +133,21 @@ function clusterParts(
     view: () => fleet.view(),
     onChange: () => fleet.changed(),
   })
+  const unreachable = new Set<string>()
   const fleet: LocalFleet = new LocalFleet({
+    unreachable,
     containers: monitor.reports,
     socketPath: `${root}/run/fleet.sock`,
     hostNames: hostNamesFrom(meshSocket),
     lastLines: (unit, id, count) => sites.lastLines(unit, id, count),
     log,
   })
-  return { sites, monitor, fleet }
+  const onListing = (listing: Listing): void => {
+    const changed = unreachableIn(listing).symmetricDifference(unreachable)
+    for (const id of changed) if (!unreachable.delete(id)) unreachable.add(id)
+    if (changed.size > 0) fleet.changed()
+  }
+  return { sites, monitor, fleet, onListing }
 }
 
 /** `servingParts` returns the proxy, and the part that stops it for a restart. */

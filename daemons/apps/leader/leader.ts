@@ -55,17 +55,22 @@ export class Leader {
 
   constructor(options: LeaderOptions) {
     this.#options = options
-    this.#lease = new Lease('rollout', options)
+    this.#lease = new Lease('rollout', {
+      ...options,
+      isUnreachable: machineId => options.fleet.view()?.unreachable?.has(machineId) === true,
+    })
   }
 
   async run(signal: AbortSignal): Promise<void> {
     const { store, fleet, clock, watchers = [] } = this.#options
     const wanted = new Wakeup()
-    let wasNeeded = false
+    let [wasNeeded, lostBefore] = [false, 0]
     const onChange = (): void => {
       this.#observe()
       this.#wakeup.request()
-      if (!wasNeeded && this.#isNeeded()) wanted.request()
+      const lost = fleet.view()?.unreachable?.size ?? lostBefore
+      if ((!wasNeeded && this.#isNeeded()) || lost > lostBefore) wanted.request()
+      lostBefore = lost
     }
     const subscriptions = [store, fleet, ...watchers].map(source => source.onChange(onChange))
     const tending = (async () => {
@@ -78,11 +83,11 @@ export class Leader {
     })()
     while (!signal.aborted) {
       this.#observe()
-      this.#look(signal)
+      const dueMs = this.#look(signal)
       const isTicking = this.#timers
         .values()
         .some(({ vigil, moves }) => (vigil?.isWaiting ?? true) || moves.isWaiting)
-      await this.#wakeup.wait(clock, isTicking ? TICK_MS : IDLE_MS, signal)
+      await this.#wakeup.wait(clock, Math.min(dueMs, isTicking ? TICK_MS : IDLE_MS), signal)
     }
     await tending
     for (const end of subscriptions) end()
@@ -121,10 +126,12 @@ export class Leader {
     }
   }
 
-  #look(signal: AbortSignal): void {
+  /** Returns the time until a decision changes by itself. */
+  #look(signal: AbortSignal): number {
     const { store, fleet, clock, decide = next } = this.#options
     const [apps, view] = [store.apps(), fleet.view()]
-    if (!this.#lease.isHeld || apps === undefined || view === undefined) return
+    let dueMs = IDLE_MS
+    if (!this.#lease.isHeld || apps === undefined || view === undefined) return dueMs
     const isWanted = store.unreadable().size > 0 || this.#wantsAppd(apps)
     if (isWanted !== undefined && (isWanted ? !view.units.has(APPS_UNIT) : hasAppsUnit(view)))
       this.#begin(APPS_UNIT, signal, () =>
@@ -135,6 +142,7 @@ export class Leader {
       const timers = this.#timers.get(app.name) ?? new Timers(app, clock.now())
       try {
         const decision = decide(app, view, timers)
+        dueMs = Math.min(dueMs, decision.dueMs ?? dueMs)
         if (decision.task !== undefined && timers.task === undefined)
           void this.#work(app, decision.task, timers, signal)
         for (const fetch of decision.fetches ?? []) void this.#getImage(app, fetch, timers)
@@ -145,6 +153,7 @@ export class Leader {
         this.#begin(app.name, signal, () => Promise.reject(error))
       }
     }
+    return dueMs
   }
 
   #begin(name: string, signal: AbortSignal, work: () => Promise<void>): void {

@@ -6,6 +6,10 @@ import { within } from '#lib/time/within.ts'
 const TTL_SECONDS = 30
 /** Three renewals fit into a TTL, with time to spare. */
 const RENEW_MS_PER_SECOND = 8_000 / TTL_SECONDS
+/** A renewal that is later than this has been missed. */
+const LATE_MS = 3_000
+/** The interval for looking at the lease of an unreachable holder. */
+const SUSPECT_MS = 1_000
 
 interface LeaseOptions {
   keys: KeyStore
@@ -15,6 +19,8 @@ interface LeaseOptions {
   /** The job, for the log; `roll-outs` by default. */
   job?: string
   ttlSeconds?: number
+  /** The lease of such a holder is taken as soon as it has missed a renewal. */
+  isUnreachable?(machineId: string): boolean
 }
 
 /** `Lease` lets one machine do a job. It only saves work: a holder must still make its writes conditional. */
@@ -26,17 +32,21 @@ export class Lease {
   readonly #log: (line: string) => void
   readonly #job: string
   readonly #ttlSeconds: number
+  readonly #isUnreachable: LeaseOptions['isUnreachable']
   /** When etcd last gave this machine the lease, or named another holder. */
   answeredAt = Number.NEGATIVE_INFINITY
   /** The error of the last try that failed. */
   failure: unknown
+  /** The holder was unreachable at the last look. */
+  #isSuspect = false
   #refusal: number | undefined
   #heldUntil = Number.NEGATIVE_INFINITY
 
   constructor(
     name: string,
-    { keys, clock, machineId, log, job = 'roll-outs', ttlSeconds = TTL_SECONDS }: LeaseOptions,
+    { keys, clock, machineId, log, job = 'roll-outs', ttlSeconds = TTL_SECONDS, isUnreachable }: LeaseOptions,
   ) {
+    this.#isUnreachable = isUnreachable
     this.#job = job
     this.#ttlSeconds = ttlSeconds
     this.#log = log
@@ -56,15 +66,21 @@ export class Lease {
     const [ttlSeconds, renewMs] = [this.#ttlSeconds, Math.round(this.#ttlSeconds * RENEW_MS_PER_SECOND)]
     const askedAt = this.#clock.now()
     const take = async (late: AbortSignal): Promise<void> => {
-      const holder = await keys.get(key, { quorum: true }, late).catch(error => {
+      const holder = await keys.get(key, { quorum: true, withTtl: this.#isSuspect }, late).catch(error => {
         if (!hasCode(error, ErrorCode.keyNotFound)) throw error
       })
-      if (holder !== undefined && holder.node.value !== id) {
+      const { value: holderId = id, ttl = ttlSeconds, modifiedIndex = 0 } = holder?.node ?? {}
+      const hasTtl = this.#isSuspect
+      this.#isSuspect = holderId !== id && this.#isUnreachable?.(holderId) === true
+      // Two machines that cannot reach each other, but both reach etcd, must not take it in turns.
+      const isAbandoned = hasTtl && this.#isSuspect && (ttlSeconds - ttl) * 1000 >= renewMs + LATE_MS
+      if (holderId !== id && !isAbandoned) {
         this.#heldUntil = Number.NEGATIVE_INFINITY
         this.answeredAt = askedAt
         return
       }
-      const condition = holder === undefined ? { prevExist: false } : { prevValue: id }
+      const held = isAbandoned ? { prevIndex: modifiedIndex } : { prevValue: id }
+      const condition = holder === undefined ? { prevExist: false } : held
       await keys.set(key, id, { ttlSeconds, ...condition }, late)
       this.#heldUntil = askedAt + ttlSeconds * 1000
       this.answeredAt = askedAt
@@ -81,7 +97,7 @@ export class Lease {
       this.#refusal = error.code
       this.#log(`etcd refuses ${key}: ${error.summary}; ${this.#job} wait until fleet's user can write it`)
     })
-    return renewMs
+    return this.#isSuspect && !this.isHeld ? SUSPECT_MS : renewMs
   }
 
   /** Gives the lease up. If etcd fails, it runs out by itself. */

@@ -14,6 +14,14 @@ export interface Listing {
 
 type Instance = Listing['instances'][number]
 
+/** `unreachableIn` returns the machines that have containers, none of which can be reached. */
+export function unreachableIn({ instances }: Listing): Set<string> {
+  const machinesOf = (some: Instance[]): Set<string> => new Set(some.map(({ machine }) => machine))
+  return machinesOf(instances).difference(
+    machinesOf(instances.filter(({ state }) => state !== 'unreachable')),
+  )
+}
+
 /** `outdatedIn` returns the IDs of a machine's containers for which a name of their app or networks has new addresses. */
 export function outdatedIn(before: Listing, now: Listing, machineId: string): string[] {
   const changed = [...answersIn(before, machineId).symmetricDifference(answersIn(now, machineId))].map(line =>

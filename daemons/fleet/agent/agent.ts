@@ -1,3 +1,4 @@
+import { instanceOf } from '#lib/apps/names.ts'
 import type { Machine } from '#lib/fleet/model.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
@@ -256,7 +257,6 @@ export class Agent {
       if (failed.has(name) || keptBack.has(name)) continue
       tried.add(name)
       try {
-        if (step.type === 'load' || step.type === 'unload') this.#touch(await this.#isReadBefore(step))
         await this.#do(step)
         if (step.type === 'load') loaded.add(name)
         isChanged = true
@@ -285,16 +285,9 @@ export class Agent {
   }
 
   /**
-   * `#isReadBefore` tells whether systemd would keep using outdated data: this unit's text, or the dependencies of
-   * other units on it.
+   * Files have changed, or are about to. It is urgent if systemd would keep using outdated data: a unit's text, or the
+   * dependencies of other units on it.
    */
-  async #isReadBefore(step: Extract<Step, { type: 'load' | 'unload' }>): Promise<boolean> {
-    const { name } = step
-    if (step.type === 'unload') return this.#held.get(name)?.hasInstall === true
-    return step.held.hasInstall || this.#held.has(name) || (await this.#options.systemd.knows(name))
-  }
-
-  /** Files have changed, or are about to. */
   #touch(isUrgent: boolean): void {
     const now = this.#options.clock.now()
     const { sinceMs = now, isUrgent: wasUrgent = false } = this.#stale ?? {}
@@ -338,9 +331,16 @@ export class Agent {
 
   async #load({ name, text, held }: Extract<Step, { type: 'load' }>): Promise<void> {
     const { files, systemd } = this.#options
+    const isReadBefore = held.hasInstall || this.#held.has(name) || (await systemd.knows(name))
+    // A reload would hold up the other starts and stops of a roll-out.
+    const isQuiet = !isReadBefore && instanceOf(name) !== undefined
+    if (!isQuiet) this.#touch(isReadBefore)
     await files.write(name, text)
     try {
-      await systemd.link(files.path(name), held.hasInstall)
+      if (!(isQuiet && (await systemd.linkQuietly?.(files.path(name))))) {
+        this.#touch(false)
+        await systemd.link(files.path(name), held.hasInstall)
+      }
     } catch (error) {
       // A unit that is already held keeps its file. The next attempt loads the new text.
       if (!this.#held.has(name)) await files.remove(name)
@@ -355,13 +355,19 @@ export class Agent {
   async #unload(name: string): Promise<void> {
     const { files, systemd } = this.#options
     const held = this.#held.get(name)
+    const hasInstall = held?.hasInstall === true
+    const isQuiet = !hasInstall && instanceOf(name) !== undefined
+    if (!isQuiet) this.#touch(hasInstall)
     await systemd.stop(name)
     try {
       if (held !== undefined && (await this.#stopping.lingers(name))) {
         this.#held.set(name, { ...held, state: 'loaded' })
         return
       }
-      await systemd.disable(name)
+      if (!(isQuiet && (await systemd.unlinkQuietly?.(name)))) {
+        this.#touch(false)
+        await systemd.disable(name)
+      }
       await systemd.resetFailed(name)
       await files.remove(name)
     } catch (error) {

@@ -3,7 +3,7 @@ import type { UnitManager } from '../systemd/manager.ts'
 import type { Step } from './steps.ts'
 
 /** The interval for asking systemd whether they have stopped. systemd's `TimeoutStopSec=` bounds the wait. */
-const ASK_MS = 500
+const ASK_MS = 250
 const ENDED = new Set(['inactive', 'failed'])
 
 /**

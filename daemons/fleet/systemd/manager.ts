@@ -18,6 +18,12 @@ export interface UnitManager {
   link(path: string, hasInstall: boolean): Promise<void>
   /** DisableUnitFiles([name], runtime). Succeeds if the unit does not exist. */
   disable(name: string): Promise<void>
+  /**
+   * Makes or removes the link of a unit without [Install] as a file. systemd then asks for no reload, as it does after
+   * `link` and `disable`. Both return false if that cannot be done.
+   */
+  linkQuietly?(path: string): Promise<boolean>
+  unlinkQuietly?(name: string): Promise<boolean>
   /** `knows` tells whether systemd has this unit in memory. If so, it uses the cached text until it reloads. */
   knows(name: string): Promise<boolean>
   /** Makes systemd reload its unit files. */

@@ -6,6 +6,8 @@ const FORMAT = 1
 export interface ContainerReport {
   /** The ID of the container that runs; `''` if none does. */
   container: string
+  /** Set when a container without a health check gets its names, some seconds before its unit is active. */
+  isServing?: true
   /** The last output of its check, while Docker calls it unhealthy. */
   unhealthy?: string
   /** The line of a starting container whose port is closed. */

@@ -78,10 +78,14 @@ export interface Service {
   isAtHome: boolean
   /** The reason why old instances must stop before new ones start, such as `it has data`; `''` for none. */
   stopsFirst: string
+  /** How many instances are replaced at once. Absent: one. */
+  parallelism?: number
+  /** Old instances stop before their replacements start, `parallelism` at a time. The versions do run side by side. */
+  stopsEach?: true
   dependsOn: string[]
   /** Those of `dependsOn` whose condition is only `service_started`. */
   startsAfter?: string[]
-  /** How long the roll-out watches after the last unit has passed. */
+  /** How long the roll-out watches after the last unit has begun to serve. */
   monitorMs: number
   startPeriodMs: number
   /** The memory that the kernel takes from it last. */

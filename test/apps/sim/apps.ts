@@ -3,16 +3,17 @@ import { volume } from '../../lib/apps/revisions.ts'
 import type { Random } from '../../sim/world/random.ts'
 
 /**
- * A `Flaw` is the way in which an image is broken: it `crashes` and is restarted, `fails` for good, fails `late`, just
- * after it has passed, `hangs` without ever passing, or is `missing` in the registry.
+ * A `Flaw` is the way in which an image is broken: it `crashes` and is restarted, `fails` for good, crashes `early`, while it
+ * already serves, fails `late`, just after it has passed, `hangs` without ever passing, or is `missing` in the registry.
  */
-export type Flaw = 'sound' | 'crashes' | 'fails' | 'late' | 'hangs' | 'missing'
+export type Flaw = 'sound' | 'crashes' | 'fails' | 'early' | 'late' | 'hangs' | 'missing'
 
 /** `Part` is one service as a user means it. */
 export interface Part {
   name: string
   kind: 'start-first' | 'stop-first' | 'data' | 'job' | 'global'
   count: number
+  parallelism: number | undefined
   dependsOn: string[]
   version: number
   flaw: Flaw
@@ -29,11 +30,23 @@ const KINDS: readonly Part['kind'][] = [
   'global',
 ]
 /** `hangs` is rare, because it costs ten minutes of the world. */
-const FLAWS: readonly Flaw[] = ['crashes', 'crashes', 'crashes', 'fails', 'fails', 'late', 'late', 'hangs']
+const FLAWS: readonly Flaw[] = [
+  'crashes',
+  'crashes',
+  'crashes',
+  'fails',
+  'fails',
+  'early',
+  'early',
+  'late',
+  'late',
+  'hangs',
+]
 const BROKEN_PART = 0.25
 /** The jobs of every this many versions run for longer than any deadline. */
 const SLOW_EVERY = 5
-const COUNT_MAX = 3
+const COUNT_MAX = 5
+const PARALLELISMS = [undefined, undefined, 1, 2, 0]
 const DONE = 'service_completed_successfully'
 
 /** `Author` writes one version of an app after the other. */
@@ -77,7 +90,16 @@ export class Author {
     const random = this.#random
     const dependsOn = NAMES.filter(other => other < name && random.chance(0.5))
     const count = random.between(1, COUNT_MAX)
-    return { name, kind: random.pick(KINDS), count, dependsOn, version: this.#version, flaw: 'sound' }
+    const parallelism = random.pick(PARALLELISMS)
+    return {
+      name,
+      kind: random.pick(KINDS),
+      count,
+      parallelism,
+      dependsOn,
+      version: this.#version,
+      flaw: 'sound',
+    }
   }
 
   #broken(part: Part): Part {
@@ -103,7 +125,7 @@ function imageOf({ name, kind, version, flaw }: Part): string {
 }
 
 function serviceOf(part: Part, parts: readonly Part[]): object {
-  const { name, kind, count, flaw } = part
+  const { name, kind, count, parallelism, flaw } = part
   const conditions = parts
     .filter(other => part.dependsOn.includes(other.name))
     .map(other => [
@@ -116,7 +138,14 @@ function serviceOf(part: Part, parts: readonly Part[]): object {
     ...(kind === 'job' ? {} : { restart: flaw === 'fails' || flaw === 'late' ? 'no' : 'always' }),
     ...(kind === 'data' ? { volumes: [volume(name, '/data')] } : {}),
     ...(kind === 'global' ? { deploy: { mode: 'global' } } : {}),
-    ...(kind.endsWith('-first') ? { deploy: { replicas: count, update_config: { order: kind } } } : {}),
+    ...(kind.endsWith('-first')
+      ? {
+          deploy: {
+            replicas: count,
+            update_config: { order: kind, ...(parallelism !== undefined && { parallelism }) },
+          },
+        }
+      : {}),
   }
 }
 
@@ -128,6 +157,11 @@ export function flawIn(text: string): Flaw {
 /** `isSlow` reads from an image's name, or from a unit's text, whether a job takes long. */
 export function isSlow(text: string): boolean {
   return /\b[a-e]:\d+-[a-z]+-slow/.test(text)
+}
+
+/** `hasCheck` says of every third version that it has passed as soon as it serves, as with a health check. */
+export function hasCheck(text: string): boolean {
+  return Number(/\b[a-e]:(\d+)-/.exec(text)?.[1]) % 3 === 0
 }
 
 /** `flawOf` returns the flaw of a service. */

@@ -12,18 +12,28 @@ import type { FleetNode } from '../../../daemons/fleet/node.ts'
 const READ_MS = 5_000
 const GATHER_MS = 20
 
+type News = Pick<FleetView, 'containers' | 'unreachable'>
+
 /** `NodeFleet` is fleet as the API of one machine's fleetd shows it, without HTTP. */
 export class NodeFleet implements Fleet {
   readonly #backend: NodeBackend
   readonly #clock: Clock
   readonly #onAct: (act: string) => Promise<void>
+  readonly #news: News
   readonly #listeners = new Set<() => void>()
   #following: AbortController | undefined
   #view: FleetView | undefined
   #isDue = false
 
   /** @param onAct is awaited before each write, and rejects if the caller has died */
-  constructor(node: FleetNode, machineId: string, clock: Clock, onAct: (act: string) => Promise<void>) {
+  constructor(
+    node: FleetNode,
+    machineId: string,
+    clock: Clock,
+    onAct: (act: string) => Promise<void>,
+    news: News = {},
+  ) {
+    this.#news = news
     this.#backend = new NodeBackend(node, machineId, { clock, log: SILENT, nextId: () => '1' })
     this.#clock = clock
     this.#onAct = onAct
@@ -64,6 +74,11 @@ export class NodeFleet implements Fleet {
     return [`${name} has ended`]
   }
 
+  /** `News` have changed. */
+  changed(): void {
+    void this.#readSoon()
+  }
+
   close(): void {
     this.#unfollow()
     this.#backend.close()
@@ -79,7 +94,12 @@ export class NodeFleet implements Fleet {
     const machines = (await backend.listMachines()).map(
       ({ id, primaryIP: ip = '', metadata = {} }) => [id, { id, name: id, ip, metadata }] as const,
     )
-    return { units: new Map(units.map(unit => [unit.name, unit])), states, machines: new Map(machines) }
+    return {
+      units: new Map(units.map(unit => [unit.name, unit])),
+      states,
+      machines: new Map(machines),
+      ...this.#news,
+    }
   }
 
   async #write(act: string, write: () => Promise<unknown>): Promise<void> {

@@ -3,6 +3,7 @@ import { instanceOf, unitName } from '#lib/apps/names.ts'
 import type { Revision, Service } from '#lib/apps/revision.ts'
 import { brokenIn, flawOf } from './apps.ts'
 import type { Ending, Finding } from './report.ts'
+import type { AppSystemd } from './systemd.ts'
 import type { Host, World } from './world.ts'
 
 /** For so long after a fault has ended, fleet may still move units or show old states because of it. */
@@ -14,6 +15,8 @@ interface Rollout {
   beganAt: number
   /** The passed instances of each service at that time. */
   passed: Map<string, number>
+  /** All its instances at that time. */
+  alive: Map<string, number>
   jobs: Set<string>
   isTurnedBack: boolean
 }
@@ -32,7 +35,13 @@ export class Judge {
   readonly #versions = new Map<string, Service>()
   readonly #everPassed = new Set<string>()
   readonly #startedAt = new Map<string, number>()
-  #rollout: Rollout = { beganAt: 0, passed: new Map(), jobs: new Set(), isTurnedBack: false }
+  #rollout: Rollout = {
+    beganAt: 0,
+    passed: new Map(),
+    alive: new Map(),
+    jobs: new Set(),
+    isTurnedBack: false,
+  }
 
   constructor(world: World) {
     this.#world = world
@@ -97,6 +106,7 @@ export class Judge {
     if (!this.#isWell(this.#rollout.beganAt)) return
     this.#judgeVersions(unit, service)
     this.#judgeOrder(unit, service)
+    this.#judgePace(unit, service)
   }
 
   passed(unit: string): void {
@@ -115,7 +125,8 @@ export class Judge {
     const isKept = (service: Service): boolean =>
       service.kind === 'service' && service.stopsFirst === '' && flawOf(service) !== 'late'
     if (versions[1] === undefined || !known.every(isKept)) return
-    const floor = Math.min(this.#rollout.passed.get(name) ?? 0, ...known.map(({ count }) => count))
+    const gap = Math.max(...known.map(({ stopsEach, parallelism = 1 }) => (stopsEach ? parallelism : 0)))
+    const floor = Math.min(this.#rollout.passed.get(name) ?? 0, ...known.map(({ count }) => count)) - gap
     const left = this.#passedNow().get(name) ?? 0
     if (left < floor) this.find('start-first', `${unit} stops, and leaves ${left} of ${floor} instances`)
   }
@@ -167,6 +178,7 @@ export class Judge {
     this.#rollout = {
       beganAt: this.#world.now,
       passed: this.#passedNow(),
+      alive: this.#passedNow('alive'),
       jobs: new Set(),
       isTurnedBack: false,
     }
@@ -219,6 +231,34 @@ export class Judge {
       }
   }
 
+  /** Judges a start while an older version of the service still serves. */
+  #judgePace(unit: string, service: Service): void {
+    const { head } = this
+    const { name, since, kind } = service
+    const target = head?.phase === 'rolling' ? this.#named(head.target, name) : undefined
+    if (target?.since !== since || kind !== 'service' || flawOf(service) !== 'sound') return
+    const { count, parallelism = 1, stopsEach } = target
+    const instances = [...this.#world.hosts.values()].flatMap(({ machine }) => {
+      const { alive, units, reports } = machine.systemd as AppSystemd
+      return alive
+        .filter(other => other !== unit && instanceOf(other)?.service === name)
+        .map(other => ({ ...instanceOf(other)!, ...units.get(other)!, ...reports.get(other) }))
+    })
+    if (
+      instanceOf(unit)!.index > count ||
+      !instances.some(one => one.since !== since && one.active === 'active')
+    )
+      return
+    const starting = instances.filter(
+      one => one.since === since && one.index <= count && one.active === 'activating' && !one.isServing,
+    )
+    if (starting.length >= parallelism) this.find('pace', `${unit} starts beside ${starting.length} others`)
+    const surplus = stopsEach ? 0 : parallelism * Math.min(3, this.#world.hosts.size)
+    const ceiling = Math.max(count + surplus, this.#rollout.alive.get(name) ?? 0)
+    if (instances.length >= ceiling)
+      this.find('pace', `${unit} starts, and ${instances.length} run for a count of ${count}`)
+  }
+
   /** Judges the first start of a version that is new in this roll-out. */
   #judgeOrder(unit: string, { name, since }: Service): void {
     const { head } = this
@@ -241,10 +281,10 @@ export class Judge {
     return [...this.#world.hosts.values()].find(host => host !== besides && host.data.has(key))
   }
 
-  #passedNow(): Map<string, number> {
+  #passedNow(kind: 'running' | 'alive' = 'running'): Map<string, number> {
     const counts = new Map<string, number>()
     for (const { machine } of this.#world.hosts.values())
-      for (const unit of machine.systemd.running) {
+      for (const unit of machine.systemd[kind]) {
         const service = this.#serviceOf(unit)
         if (service?.kind === 'service') counts.set(service.name, (counts.get(service.name) ?? 0) + 1)
       }

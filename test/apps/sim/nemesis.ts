@@ -5,12 +5,15 @@ import type { Host, World } from './world.ts'
 /** Longer than a machine's heartbeat and the leader's lease, and far shorter than the deadline of a roll-out. */
 const FAULT_MS_MAX = 70_000
 const RESTART_MS_MAX = 10_000
+/** The mesh calls a silent machine unreachable after this long. */
+const MESH_MS = 9_000
 const AT_STEPS: readonly Fault[] = ['leader-killed', 'leader-paused', 'machine-crashed', 'link-cut']
 const AT_TIMES: readonly Fault[] = [
   'machine-crashed',
   'machine-paused',
   'link-cut',
   'answers-lost',
+  'mesh-wrong',
   'store-away',
 ]
 /** The chance of a fault at each step of a leader, and in each second. */
@@ -32,7 +35,7 @@ export class Nemesis {
     this.#random = random
     // Faults of machines excuse much, so some runs have none.
     const kinds = [...new Set([...AT_STEPS, ...AT_TIMES])].filter(() => random.chance(0.6))
-    this.#kinds = random.chance(0.3) ? ['leader-killed', 'answers-lost'] : kinds
+    this.#kinds = random.chance(0.3) ? ['leader-killed', 'answers-lost', 'mesh-wrong'] : kinds
   }
 
   /** A leader is about to take a step. */
@@ -79,6 +82,10 @@ export class Nemesis {
       link.loss = 0.3
       return () => Object.assign(link, { loss: 0 })
     }
+    if (fault === 'mesh-wrong') {
+      world.setReachable(host, false)
+      return () => host.illUntil > world.now || world.setReachable(host, true)
+    }
     if (fault === 'store-away') {
       etcd.isDown = true
       world.storeIllUntil = Number.POSITIVE_INFINITY
@@ -89,8 +96,11 @@ export class Nemesis {
     }
     host.illUntil = Number.POSITIVE_INFINITY
     const end = this.#befall(fault, host)
+    const notice = (): void => void (host.illUntil > world.now && world.setReachable(host, false))
+    this.#due.push({ at: world.now + MESH_MS, work: notice })
     return () => {
       end()
+      world.setReachable(host, true)
       host.illUntil = world.now
       world.startAppd(host)
     }

@@ -10,6 +10,7 @@ export const FAULTS = [
   'machine-crashed',
   'machine-paused',
   'link-cut',
+  'mesh-wrong',
   'answers-lost',
   'store-away',
   'machine-drained',

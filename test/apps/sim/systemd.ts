@@ -1,8 +1,9 @@
 import { instanceOf } from '#lib/apps/names.ts'
+import type { ContainerReport } from '#lib/apps/reports.ts'
 import type { Clock } from '../../../daemons/fleet/clock.ts'
 import { FakeSystemd } from '../../fleet/lib/systemd.ts'
 import type { Random } from '../../sim/world/random.ts'
-import { flawIn, isSlow } from './apps.ts'
+import { flawIn, hasCheck, isSlow } from './apps.ts'
 
 /** `Witness` hears what the containers of one machine do. */
 export interface Witness {
@@ -19,9 +20,14 @@ const SLOW_JOB_MS = 18 * 60_000
 const STOP_MS_MAX = 6_000
 const RESTART_MS = 3_000
 const LATE_MS = 3_000
+/** An instance without a health check serves for so long before it has passed. */
+const STEADY_MS = 5_000
 
 /** `AppSystemd` runs instances as their images say: starts and stops take time, and broken ones fail. */
 export class AppSystemd extends FakeSystemd {
+  /** As this machine's `appd` would report them. */
+  readonly reports = new Map<string, ContainerReport>()
+  onReport = (): void => {}
   readonly #world: Clock
   readonly #random: Random
   readonly #witness: Witness
@@ -55,12 +61,14 @@ export class AppSystemd extends FakeSystemd {
     const active = this.units.get(name)?.active
     if (active === undefined || active === 'inactive' || active === 'failed') return
     this.end(name, 'deactivating', 'stop')
+    this.reports.delete(name)
     if (active === 'active') this.#witness.stops(name)
     this.#after(name, this.#random.below(STOP_MS_MAX), () => this.end(name, 'inactive', 'dead'))
   }
 
   override reboot(): void {
     this.#pending.clear()
+    this.reports.clear()
     super.reboot()
   }
 
@@ -71,15 +79,27 @@ export class AppSystemd extends FakeSystemd {
     this.end(name, 'activating', text.includes('Type=oneshot') ? 'start' : 'start-post')
     this.#after(name, this.#random.between(300, START_MS_MAX) + (isSlow(text) ? SLOW_JOB_MS : 0), () => {
       if (flaw === 'hangs') return
-      if (flaw === 'sound' || flaw === 'late') {
-        this.end(name, 'active', text.includes('Type=oneshot') ? 'exited' : 'running')
-        this.#witness.passed(name)
-        if (flaw === 'late') this.#after(name, LATE_MS, () => this.#crash(name, text))
-      } else this.#crash(name, text)
+      if (flaw !== 'sound' && flaw !== 'late' && flaw !== 'early') return this.#crash(name, text)
+      if (text.includes('Type=oneshot') || (flaw !== 'early' && hasCheck(text))) return this.#pass(name, text)
+      this.#report(name, { ...this.reports.get(name), isServing: true })
+      if (flaw === 'early') this.#after(name, this.#random.below(STEADY_MS), () => this.#crash(name, text))
+      else this.#after(name, STEADY_MS, () => this.#pass(name, text))
     })
   }
 
+  #pass(name: string, text: string): void {
+    this.end(name, 'active', text.includes('Type=oneshot') ? 'exited' : 'running')
+    this.#witness.passed(name)
+    if (flawIn(text) === 'late') this.#after(name, LATE_MS, () => this.#crash(name, text))
+  }
+
+  #report(name: string, facts: Partial<ContainerReport>): void {
+    this.reports.set(name, { container: name, restarts: 0, ...facts })
+    this.onReport()
+  }
+
   #crash(name: string, text: string): void {
+    this.#report(name, { lastExit: { at: this.#world.now(), status: 1 } })
     if (/^Restart=(always|on-failure)$/m.test(text)) {
       this.end(name, 'activating', 'auto-restart')
       this.#after(name, RESTART_MS, () => this.#run(name))

@@ -1,3 +1,4 @@
+import type { MachineReport } from '#lib/apps/reports.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { keyOf } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
@@ -48,6 +49,8 @@ export class World {
   drainsChangedAt = Number.NEGATIVE_INFINITY
   /** The first error that ended a loop of `appd`. */
   failure: unknown
+  /** The machines' reports and the mesh's word reach every `appd` at once. */
+  readonly #news = { containers: new Map<string, MachineReport>(), unreachable: new Set<string>() }
   readonly #random: Random
   #watcher!: Watcher
 
@@ -68,6 +71,8 @@ export class World {
     for (let n = 1; n <= count; n++) {
       const id = `m${n}`
       const systemd = new AppSystemd(this.fleet.clock, this.#random.stream(id), watcher.witnessOf(id))
+      systemd.onReport = () => this.#tell()
+      this.#news.containers.set(id, systemd.reports)
       const machine = this.fleet.add(id, { systemd })
       const host: Host = { machine, appd: undefined, data: new Set(), illUntil: Number.NEGATIVE_INFINITY }
       this.hosts.set(id, host)
@@ -88,7 +93,7 @@ export class World {
       if (ending.signal.aborted) throw new SiteAway('appd has died')
       this.log(`${machineId} does: ${act}`)
     }
-    const fleet = new NodeFleet(node, machineId, clock, onAct)
+    const fleet = new NodeFleet(node, machineId, clock, onAct, this.#news)
     const parts = { keys: client.keys, clock, log: (line: string) => this.log(`${machineId}: ${line}`) }
     const store = new AppStore(parts)
     const siteOf = (id: string): Site => this.#siteOf(host, this.hosts.get(id)!, onAct)
@@ -108,6 +113,15 @@ export class World {
       part.run(ending.signal).catch((error: unknown) => {
         this.failure ??= error
       })
+  }
+
+  setReachable({ machine }: Host, isReachable: boolean): void {
+    this.#news.unreachable[isReachable ? 'delete' : 'add'](machine.id)
+    this.#tell()
+  }
+
+  #tell(): void {
+    for (const { appd } of this.hosts.values()) appd?.fleet.changed()
   }
 
   /** Ends an `appd` as SIGKILL does. */

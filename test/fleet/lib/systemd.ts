@@ -70,6 +70,16 @@ export class FakeSystemd implements UnitManager, UnitFiles {
     if (!this.alive.includes(name)) this.#forget(name)
   }
 
+  async linkQuietly(path: string): Promise<boolean> {
+    await this.link(path)
+    return true
+  }
+
+  async unlinkQuietly(name: string): Promise<boolean> {
+    await this.disable(name)
+    return true
+  }
+
   async knows(name: string): Promise<boolean> {
     return this.units.has(name)
   }

@@ -53,6 +53,7 @@ export class Scene {
     units: new Map(),
     states: new Map(),
     containers: new Map([['m', this.#containers]]),
+    unreachable: new Set<string>(),
     machines: new Map([['m', { id: 'm', name: 'core', ip: '', metadata: {} }]]),
   }
   app: AppState | undefined
@@ -89,6 +90,12 @@ export class Scene {
   /** Adds a machine, or gives it other metadata. */
   setMachine(id: string, metadata = {}): void {
     this.view.machines.set(id, { id, name: id, ip: '', metadata })
+    this.view.containers.set(id, this.#containers)
+  }
+
+  /** Sets what a unit's machine reports of its container. */
+  setReport(name: string, facts: Partial<ContainerReport>): void {
+    this.#containers.set(name, { container: name, restarts: 0, ...facts })
   }
 
   /** Gives a unit a new container. With an output it is unhealthy. */

@@ -14,7 +14,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
     name: 'stoppingNotAwaited',
     checkers: ['stop-first'],
     seed: 1,
-    edits: edits(`${ROLLOUT}/move.ts`, ['present.length < units.length || ', '']),
+    edits: edits(`${ROLLOUT}/move.ts`, ['stopping.length > 0 || ', '']),
   },
   {
     // fleetd forgets a destroyed instance while it still stops.
@@ -27,7 +27,35 @@ export const APPS_BUGS: readonly AppsBug[] = [
     name: 'oldStopsTooSoon',
     checkers: ['start-first'],
     seed: 1,
-    edits: edits(`${ROLLOUT}/move.ts`, ['made.length > names.length', 'made.length >= names.length']),
+    edits: edits(`${ROLLOUT}/move.ts`, ['ready.length - floor', 'ready.length + 1 - floor']),
+  },
+  {
+    // An old instance goes for one that serves, and may still crash at its start.
+    name: 'servingIsEnough',
+    checkers: ['start-first'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/move.ts`, [
+      'ready.length - floor',
+      'made.filter(name => isServing(view, name)).length - floor',
+    ]),
+  },
+  {
+    name: 'startsNotAwaited',
+    checkers: ['pace'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/move.ts`, ['parallelism - starting.length', 'parallelism']),
+  },
+  {
+    name: 'stoppingNotCounted',
+    checkers: ['pace'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/move.ts`, ['made.length - stopping.length', 'made.length']),
+  },
+  {
+    name: 'standInsKept',
+    checkers: ['one-revision', 'placed'],
+    seed: 1,
+    edits: edits(`${ROLLOUT}/stand-in.ts`, [' && !isHealthy(view, unit)', '']),
   },
   {
     name: 'dependenciesIgnored',
@@ -39,7 +67,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
     name: 'watchingSkipped',
     checkers: ['broken-good'],
     seed: 12,
-    edits: edits(`${ROLLOUT}/next.ts`, ['timers.now - timers.wellSince < monitorMs', 'false']),
+    edits: edits(`${ROLLOUT}/next.ts`, ['dueMs > 0', 'false']),
   },
   {
     name: 'jobsKeptRunning',

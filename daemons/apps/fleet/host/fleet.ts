@@ -23,6 +23,8 @@ export interface FleetOptions {
   lastLines: Fleet['lastLines']
   /** Its owner keeps it fresh, and calls `changed`. */
   containers?: FleetView['containers']
+  /** Likewise. */
+  unreachable?: FleetView['unreachable']
   log(line: string): void
 }
 
@@ -107,7 +109,7 @@ export class LocalFleet implements Fleet {
     await this.#catchUp()
   }
 
-  /** Tells the listeners that the reports about containers have changed. */
+  /** Tells the listeners that `containers` or `unreachable` have changed. */
   changed(): void {
     if (this.#view !== undefined) this.#tell()
   }
@@ -227,8 +229,8 @@ export class LocalFleet implements Fleet {
       for (const [name, own] of Map.groupBy(look.states ?? [], (state: UnitStateBody) => state.name))
         states.set(name, own)
     }
-    const { containers } = this.#options
-    return { units, states, machines, ...(containers && { containers }) }
+    const { containers, unreachable } = this.#options
+    return { units, states, machines, ...(containers && { containers }), ...(unreachable && { unreachable }) }
   }
 
   /** A removal between two pages shifts an entry out of the listing, so that listing is repeated. */

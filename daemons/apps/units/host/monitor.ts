@@ -48,6 +48,7 @@ export class Monitor {
   #following: Promise<void> | undefined
   /** The units whose containers are to be looked at. */
   readonly #changed = new Set<string>()
+  readonly #listeners = new Set<(unit: string) => void>()
   #hasInherited = false
   #trouble = ''
   /** The copy of etcd shows a write only a moment later. */
@@ -99,6 +100,21 @@ export class Monitor {
     this.#wakeup.request()
   }
 
+  /** Notes that a starting container has its names. The report says so until the container ends. */
+  setServing(unit: string, container: string): void {
+    const report = this.#history.reports.get(unit)
+    if (report?.container !== container) return
+    report.isServing = true
+    this.#wakeup.request()
+  }
+
+  /** Calls back after each of Docker's events about a unit's container. Returns a function that ends that. */
+  onEvent(unit: string, listener: () => void): () => void {
+    const own = (other: string): void => (other === unit ? listener() : undefined)
+    this.#listeners.add(own)
+    return () => void this.#listeners.delete(own)
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     const { docker, clock, roundMs } = this.#options
     const lookMs = roundMs / LOOKS_PER_ROUND
@@ -148,6 +164,7 @@ export class Monitor {
         if (unit === undefined) continue
         const number = Number(action === 'kill' ? signal : exitCode)
         this.#history.hear({ unit, container: Actor.ID, action, at: time * 1000, number })
+        for (const listener of this.#listeners) listener(unit)
         this.#changed.add(unit)
         this.#wakeup.request()
       }

@@ -17,6 +17,8 @@ export interface NginxOptions {
   docker: Docker
   machineId: string
   log(line: string): void
+  /** Gets each listing too, so that appd needs only one watch of the mesh. */
+  onListing?(listing: Listing): void
   /** The folder that has `proc`. */
   root?: string
   clock?: Clock
@@ -42,6 +44,7 @@ export async function followForNginx(options: NginxOptions, signal: AbortSignal)
   while (!signal.aborted) {
     const now = await mesh.instances(owed.size > 0 ? '' : before.rev, signal).catch(complain)
     if (now !== undefined) {
+      options.onListing?.(now)
       for (const id of outdatedIn(before, now, machineId)) owed.set(id, 0)
       before = now
     }

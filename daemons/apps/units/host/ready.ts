@@ -2,13 +2,17 @@ import { connect } from 'node:net'
 import type { Service } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Clock } from '#lib/time/clock.ts'
+import { Wakeup } from '#lib/time/wakeup.ts'
 import type { Docker } from '../../docker/host/docker.ts'
 import type { ContainerDetails } from '../../docker/shapes.ts'
 import { closedLine, healthLine, verdictOf } from '../passed.ts'
 import { Inside } from './kernel.ts'
 import type { Mesh } from './mesh.ts'
 
+/** The interval between looks while Docker has no event about the container. */
 const LOOK_MS = 1_000
+/** No event tells of a port that opens, so a closed one is tried this often. */
+const KNOCK_MS = 100
 /** After each this many looks at closed ports, the unit says so, and reads its ports again: a route may be corrected. */
 const MISSES_TOLD = 10
 /** Optional ports may stay closed this long. */
@@ -31,6 +35,10 @@ export interface Start {
   service: Service
   /** Reads the service from etcd. */
   reread(): Promise<Service>
+  /** It is woken by Docker's events about the container. */
+  news?: Wakeup
+  /** Gets the ID of a container that has its names, and has yet to stay up. */
+  onServing?(container: string): void
   progress(line: string): void
   /** Gets the line about closed ports, at each look. */
   onClosed(line: string): void
@@ -43,7 +51,7 @@ export interface Start {
  * with the container: a roll-out has its own deadline, and a database that recovers for an hour must not be restarted.
  */
 export async function untilPassed(start: Start, signal: AbortSignal): Promise<void> {
-  const { docker, mesh, clock, name, progress } = start
+  const { docker, mesh, clock, name, progress, news = new Wakeup() } = start
   const ports = new Ports(start)
   const begunAt = clock.now()
   for (let isUndrained = false, unhealthy = 0; ; ) {
@@ -61,7 +69,11 @@ export async function untilPassed(start: Start, signal: AbortSignal): Promise<vo
     signal.throwIfAborted()
     if (isUndrained) await mesh.set('undrain', name)
     if (verdict === 'healthy') return
-    await clock.sleep(isUndrained ? STEADY_MS : LOOK_MS, signal)
+    if (isUndrained) {
+      start.onServing?.(details!.Id)
+      await clock.sleep(STEADY_MS, signal)
+    } else if (verdict === 'runs' && ports.areClosed) await ports.knock(details!, signal)
+    else await news.wait(clock, LOOK_MS, signal)
   }
 }
 
@@ -72,6 +84,7 @@ class Ports {
   #firstAt: number | undefined
   #misses = 0
   #told = ''
+  areClosed = false
 
   constructor(start: Start) {
     this.#start = start
@@ -82,7 +95,8 @@ class Ports {
     const { root, clock, progress, onClosed, reread, answersWell } = this.#start
     const { readyPorts, arePortsOptional } = this.#service
     this.#firstAt ??= clock.now()
-    if (await answers(details, readyPorts)) return (await answersWell?.(details)) ?? true
+    this.areClosed = !(await answers(details, readyPorts))
+    if (!this.areClosed) return (await answersWell?.(details)) ?? true
     if (arePortsOptional && clock.now() - this.#firstAt >= OPTIONAL_MS_MAX) return true
     if (++this.#misses % MISSES_TOLD !== 0) return false
     const line = closedLine(this.#service, await new Inside(root, details).ports())
@@ -91,6 +105,14 @@ class Ports {
     onClosed(line)
     this.#service = await reread().catch(() => this.#service)
     return false
+  }
+
+  /** Waits until the next look, or until a port opens. */
+  async knock(details: ContainerDetails, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#start
+    const endAt = clock.now() + LOOK_MS
+    do await clock.sleep(KNOCK_MS, signal)
+    while (!signal.aborted && clock.now() < endAt && !(await answers(details, this.#service.readyPorts)))
   }
 }
 

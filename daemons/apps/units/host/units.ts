@@ -12,6 +12,7 @@ import { thisMachine } from '#lib/host/machine-id.ts'
 import { DOCKER_ENV, MESH_SETTINGS } from '#lib/mesh-files.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
+import { Wakeup } from '#lib/time/wakeup.ts'
 import { KeyedTurns, Turns } from '#lib/turns.ts'
 import type { AppData } from '../../data/host/data.ts'
 import { APP_LABEL } from '../../data/volumes.ts'
@@ -41,7 +42,9 @@ export interface UnitsOptions {
   mesh: Pick<Mesh, 'set'>
   store: Pick<AppStore, 'read' | 'apps' | 'unreadable'>
   data: Pick<AppData, 'checkData'> & Partial<Pick<AppData, 'admit' | 'checkPaths'>>
-  monitor?: Pick<Monitor, 'follow' | 'setClosed'> & AnswersOptions['monitor']
+  monitor?: Pick<Monitor, 'follow' | 'setClosed'> &
+    Partial<Pick<Monitor, 'onEvent' | 'setServing'>> &
+    AnswersOptions['monitor']
   view?: NonNullable<AnswersOptions['view']>
   users?: Users
   clock?: Clock
@@ -164,7 +167,11 @@ export class Units {
     const instance = parse(unit)
     const { service } = (await this.#copies.read(instance)) ?? (await this.#copyOf(instance))
     const answers = new Answers({ ...this.#options, clock: this.#clock, instance, service, progress })
+    const news = new Wakeup()
+    const leave = monitor?.onEvent?.(unit, () => news.request())
     const own = {
+      news,
+      onServing: (container: string) => monitor?.setServing?.(unit, container),
       name: containerName(instance),
       answersWell: answers.pass.bind(answers),
       reread: async () => (await this.#copyOf(instance)).service,
@@ -173,6 +180,7 @@ export class Units {
     try {
       await untilPassed({ root, docker, mesh, clock: this.#clock, service, progress, ...own }, signal)
     } finally {
+      leave?.()
       monitor?.setClosed(unit, undefined)
     }
   }

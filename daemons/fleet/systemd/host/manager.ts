@@ -1,3 +1,5 @@
+import { symlink, unlink } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { type BusPlace, busPlaces } from '#lib/dbus/address.ts'
 import { type BusConnection, connectBus } from '#lib/dbus/host/connection.ts'
 import { DBusError, type DBusValue, type Message } from '#lib/dbus/types.ts'
@@ -24,6 +26,7 @@ const ANSWER_MS = 180_000
 const RECONNECT_MS = 1_000
 /** Changes within this time are reported as one. */
 const COALESCE_MS = 50
+const LINK_FOLDER = '/run/systemd/system'
 const RUNTIME = true
 const FORCE = true
 
@@ -33,6 +36,8 @@ const ABSENT = new Set([`${SERVICE}.NoSuchUnit`, 'org.freedesktop.DBus.Error.Fil
 /** systemd over D-Bus. It connects when it is first needed, and again after the bus was restarted. */
 export class DbusManager implements UnitManager {
   readonly #places: () => BusPlace[]
+  /** Only known for the system's own systemd. */
+  readonly #linkFolder: string | undefined
   readonly #listeners = new Set<() => void>()
   readonly #results = new JobResults()
   #connecting: Promise<BusConnection> | undefined
@@ -47,6 +52,7 @@ export class DbusManager implements UnitManager {
     places?: BusPlace[]
   }) {
     const { isUser, env, places } = options
+    this.#linkFolder = isUser || places || env.DBUS_SYSTEM_BUS_ADDRESS ? undefined : LINK_FOLDER
     this.#places = () => places ?? busPlaces(env, process.getuid?.() ?? 0, isUser)
   }
 
@@ -59,6 +65,23 @@ export class DbusManager implements UnitManager {
 
   async disable(name: string): Promise<void> {
     await unlessAbsent(this.#call('DisableUnitFiles', 'asb', [[name], RUNTIME]))
+  }
+
+  async linkQuietly(path: string): Promise<boolean> {
+    return await this.#inLinkFolder(basename(path), link => symlink(path, link))
+  }
+
+  async unlinkQuietly(name: string): Promise<boolean> {
+    return await this.#inLinkFolder(name, unlink)
+  }
+
+  /** After a failure the caller asks systemd, which does the same or says why it cannot. */
+  async #inLinkFolder(name: string, change: (link: string) => Promise<void>): Promise<boolean> {
+    if (this.#linkFolder === undefined) return false
+    return await change(join(this.#linkFolder, name)).then(
+      () => true,
+      () => false,
+    )
   }
 
   async knows(name: string): Promise<boolean> {

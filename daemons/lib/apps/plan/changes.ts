@@ -82,6 +82,8 @@ function changed(was: Service, now: Service, isTouched: boolean): string {
   if (isTouched && parts.length === 0) parts.push(now.kind === 'job' ? 'runs again' : 'is not ready')
   if (!isDeepStrictEqual(was.dependsOn, now.dependsOn)) parts.push('depends_on')
   if (was.monitorMs !== now.monitorMs) parts.push('deploy.update_config.monitor')
+  if (was.parallelism !== now.parallelism) parts.push('deploy.update_config.parallelism')
+  if (was.stopsEach !== now.stopsEach) parts.push('deploy.update_config.order')
   const stopsFirst = now.stopsFirst || was.stopsFirst
   if (isNew && stopsFirst !== '' && now.kind !== 'job') parts.push(`stops first: ${stopsFirst}`)
   return parts.join('; ')

@@ -3,6 +3,7 @@ import type { Revision, Service } from '../revision.ts'
 import { heal, spareOf, Vigil } from './healing.ts'
 import { doneWith, endedUnits } from './once.ts'
 import { isSpareMisplaced, Moves, machineOf, placesFor, relocate } from './relocate.ts'
+import { standInsOf } from './stand-in.ts'
 import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
 import { type AppState, type FleetView, namesOf, type Unit, unitsByService } from './view.ts'
 
@@ -65,17 +66,14 @@ function tend(
   const healing = heal(good, service, view, vigil, hasPlace)
   const { needsSpare, leaving, fetches = [] } = relocate(good, service, names, view, moves)
   const hasSpare = (healing.needsSpare || needsSpare) && !isSpareMisplaced(spare, names, view)
-  const wanted = hasSpare ? [...names, spare] : names
+  const extras = standInsOf(good, service, view)
+  if (hasSpare) extras.set(spare, `${service.unit}Temporary=true\n`)
+  const wanted = [...names, ...extras.keys()]
   const strays = units.filter(({ name }) => !wanted.includes(name))
   const steps: Step[] = destroying(strays)
   // The old machine's report of a unit that still stops could be taken for that of the new one.
   const missing = strays.length > 0 ? [] : wanted.filter(unit => !units.some(({ name }) => name === unit))
-  for (const unit of missing)
-    steps.push({
-      kind: 'launch',
-      unit,
-      text: unit === spare ? `${service.unit}Temporary=true\n` : service.unit,
-    })
+  for (const unit of missing) steps.push({ kind: 'launch', unit, text: extras.get(unit) ?? service.unit })
   if (leaving !== undefined && steps.length === 0) steps.push({ kind: 'destroy', unit: leaving })
   return { steps, restarts: healing.restart === undefined ? [] : [healing.restart], fetches, waiting: '' }
 }

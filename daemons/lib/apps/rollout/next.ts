@@ -177,10 +177,11 @@ function roll(scene: Scene, target: Revision): Decision {
   const running = { ...rest, phase: 'running' as const, touched: [], jobsDone: [] }
   if (isReturning) return becoming({ ...running, ...doneWith(target, done) })
 
-  // 5. A new revision may crash soon after its start, so it must stay healthy for the longest `monitor`.
+  // 5. A new revision may crash soon after its start, so all of it must have served for the longest `monitor`.
   if (head.phase === 'rolling') return becoming({ ...head, phase: 'watching' })
   const monitorMs = Math.max(0, ...head.touched.map(name => wanted.get(name)?.monitorMs ?? 0))
-  if (timers.now - timers.wellSince < monitorMs) return NOTHING
+  const dueMs = timers.wellSince + monitorMs - timers.now
+  if (dueMs > 0) return { ...NOTHING, dueMs }
 
   // 6. The target becomes `good`. Rolling out the same revision again keeps `before`, to which a rollback goes.
   const before = head.good === head.target || head.good === 0 ? head.before : head.good

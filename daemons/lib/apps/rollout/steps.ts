@@ -27,6 +27,8 @@ export interface Decision {
   restarts?: Restart[]
   fetches?: Fetch[]
   task?: Task
+  /** The time after which the decision changes by itself. */
+  dueMs?: number
   waiting: string
 }
 

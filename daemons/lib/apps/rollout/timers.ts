@@ -2,7 +2,7 @@ import type { Work, WorkNote } from '../head.ts'
 import { ENDINGS_MAX } from './failure.ts'
 import { Vigil } from './healing.ts'
 import { Moves } from './relocate.ts'
-import { type AppState, type FleetView, isHealthy, namesOf, reportsOf, stateOf, stateOn } from './view.ts'
+import { type AppState, type FleetView, isServing, namesOf, reportsOf, stateOf, stateOn } from './view.ts'
 import { unitWork, workKey } from './work.ts'
 
 const MINUTE_MS = 60_000
@@ -14,7 +14,7 @@ export class Timers {
   now: number
   /** When the phase began, a unit last passed for the first time, or work last went on. */
   progressAt: number
-  /** Since when all new units have been well. */
+  /** Since when all new units have served. */
   wellSince: number
   /** How often each unit has ended, by `UNIT MACHINE-ID`. */
   readonly endings = new Map<string, number>()
@@ -31,6 +31,7 @@ export class Timers {
   /** When each piece of work began, by `workKey`. A new leader goes on from the minutes in the head. */
   readonly #workSince = new Map<string, number>()
   #hasResult = false
+  #isWell = false
 
   constructor(app: AppState, now: number) {
     this.key = Timers.keyOf(app)
@@ -102,7 +103,13 @@ export class Timers {
       }
     }
     this.#restarting = restarting
-    if (head.phase !== 'watching' || units.some(({ name }) => !isHealthy(view, name))) this.wellSince = now
+    const wasWell = this.#isWell
+    this.#isWell = services.every(
+      service =>
+        head.jobsDone.includes(service.name) ||
+        namesOf(app, service).every(name => isServing(view, name) || head.done?.includes(name)),
+    )
+    if (!wasWell || !this.#isWell) this.wellSince = now
     this.#observeWork(head.phase === 'running' ? [] : unitWork(state, view))
   }
 

@@ -15,6 +15,8 @@ export interface FleetView {
   machines: ReadonlyMap<string, Home & { ip: string; metadata: Readonly<Record<string, string>> }>
   /** By machine ID. A machine of an older release has none. */
   containers?: ReadonlyMap<string, MachineReport>
+  /** The machines that this one's mesh cannot reach. fleet may still count them as up. */
+  unreachable?: ReadonlySet<string>
 }
 
 /** `AppState` is an app as etcd held it at one index. */
@@ -80,6 +82,13 @@ export function isUnhealthy(view: FleetView, unit: string): boolean {
 /** `isHealthy` tells whether a unit has passed, and has not turned unhealthy since. */
 export function isHealthy(view: FleetView, unit: string): boolean {
   return stateOf(view, unit) === 'passed' && !isUnhealthy(view, unit)
+}
+
+/** `isServing` tells whether a unit has its names. Without a health check that is some seconds before it has passed. */
+export function isServing(view: FleetView, unit: string): boolean {
+  const serves = (report: UnitStateBody | undefined): boolean =>
+    report?.systemdSubState === 'start-post' && containerOf(view, unit, report.machineID)?.isServing === true
+  return isHealthy(view, unit) || (stateOf(view, unit) === 'starting' && reportsOf(view, unit).every(serves))
 }
 
 /** `hasEnded` tells whether a container has ended with 0, after which its unit stays active. */

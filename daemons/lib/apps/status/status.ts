@@ -136,7 +136,7 @@ function instancesOf(
   const on = (id: string | undefined, state: State): InstanceBody => {
     const machine = view.machines.get(id ?? '')
     const place = machine && { machine: { id: machine.id, name: machine.name, ip: machine.ip } }
-    const { container: _, ...facts } = containerOf(view, name, machine?.id) ?? {}
+    const { container: _, isServing: _isServing, ...facts } = containerOf(view, name, machine?.id) ?? {}
     const isOver = state === 'passed' && hasEnded(reports.find(({ machineID }) => machineID === id))
     return { unit: name, index, since, state, ...facts, ...(isOver && { hasEnded: true }), ...place }
   }

@@ -52,6 +52,8 @@ export interface Draft {
   restart: 'always' | 'on-failure' | 'no'
   graceSeconds: number
   order: string
+  /** 0 for all at once. */
+  parallelism?: number
   monitorMs: number
   startPeriodMs: number
   /** Undefined if the image decides. */

@@ -67,6 +67,7 @@ const DEPLOY_KEYS: Keys<Draft> = {
   restart_policy: within({ condition: restart }),
   update_config: within({
     order: set('order', field => oneOf(field, 'start-first', 'stop-first')),
+    parallelism: set('parallelism', field => field.integer(0)),
     monitor: set('monitorMs', field => field.milliseconds()),
   }),
   placement: within({ constraints: readConstraints }),

@@ -4,6 +4,7 @@ import { TIMEOUT_LABEL } from '../rollout/work.ts'
 import { usesWrittenPath } from './binds.ts'
 import type { Draft } from './draft.ts'
 import { Field, isMapping, own } from './field.ts'
+import { BY_ORDER, paceOf } from './pace.ts'
 import { tiesOf } from './ties.ts'
 import { LIGHT_ATTACH, unitTextOf } from './unit-text.ts'
 
@@ -46,7 +47,7 @@ export function serviceOf(
     kind: draft.isGlobal ? 'global' : draft.isJob ? 'job' : 'service',
     count: draft.isGlobal ? 1 : draft.count,
     isAtHome,
-    stopsFirst: stopsFirst(draft),
+    ...paceOf(draft, stopsFirst(draft)),
     dependsOn: draft.dependsOn,
     ...(draft.startsAfter && { startsAfter: draft.startsAfter }),
     monitorMs: draft.monitorMs,
@@ -114,7 +115,7 @@ function stopsFirst(draft: Draft): string {
     return 'it has data'
   if (draft.bindings.size > 0) return 'Docker publishes its ports'
   if (draft.networkMode === 'host') return "it has the host's network"
-  return draft.order === 'stop-first' ? 'its update_config says so' : ''
+  return draft.order === 'stop-first' ? BY_ORDER : ''
 }
 
 /**
