@@ -46,8 +46,8 @@ const CAUSES = [
   ['sH', 'the service did not answer within an hour'],
   ['S', 'the service broke the connection off'],
   ['s', 'the service was silent for an hour'],
-  ['CC', 'the visitor left while no instance accepted a connection'],
   ['CH', 'the visitor left before the service answered'],
+  // Also CC, which a visitor gets who leaves a healthy port at once. The time in the line shows whether it has waited.
   ['C', 'the visitor left'],
   ['c', 'the visitor was silent for an hour, or for 5 minutes in the body of a request'],
   ['PC', 'the proxy has no free connection'],
