@@ -4,7 +4,7 @@ import { hash } from 'node:crypto'
 import { HTTP_PORT, HTTPS_PORT, overlap, type Wants } from '#lib/apps/ingress/wants.ts'
 import { LIMIT_SETTING, LIMIT_TABLES, portLimits, webLimits } from './limits.ts'
 import { BUFFER_BYTES, HEADERS_MAX, LOG_SOCKET, portLog, webLog } from './log.ts'
-import { RESOLVERS, serversOf } from './servers.ts'
+import { KEEP_ALIVE, RESOLVERS, serversOf } from './servers.ts'
 import { webSections } from './web.ts'
 import { hostWord, type Keep, word } from './words.ts'
 
@@ -145,6 +145,7 @@ function common({ nameServer, timeFactor = 1 }: Layout): string[][] {
       'timeout connect 2s',
       ...['client', 'server', 'tunnel'].map(side => `timeout ${side} 1h`),
       'timeout http-request 60s',
+      ...KEEP_ALIVE,
       // With the server `wait`, this holds a request for a minute while no instance accepts a connection. HAProxy has
       // one count for all kinds of retries, so a `retry-on` would deliver a request that kills its worker as often.
       `retries ${60 * timeFactor}`,

@@ -9,6 +9,11 @@ export const SERVERS_MAX = 32
 export const RESOLVERS = ['mesh', 'successor']
 /** Such servers follow their name, but get no request. */
 export const HELD = ' weight 0'
+/**
+ * A quiet connection ends 15 to 25 s after its instance's kernel last could answer, also if the machine is back before
+ * the mesh would end it. There is no `tcp-ut`, which would cut an upload to a living service that is slow to read.
+ */
+export const KEEP_ALIVE = ['option srvtcpka', 'srvtcpka-idle 10s', 'srvtcpka-intvl 3s', 'srvtcpka-cnt 5']
 const PROTOCOLS = {
   http: '',
   h2c: ' proto h2',

@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events'
 import { UserError } from '#lib/errors.ts'
 import { tellSystemd } from '#lib/host/notify.ts'
+import { systemClock } from '#lib/time/host/clock.ts'
 import type { Command, Result } from '../core/commands.ts'
 import type { Input } from '../core/effects.ts'
 import type { State } from '../core/state.ts'
@@ -13,6 +14,7 @@ import { FIREWALL_OFF, type PolicyFacts } from '../kernel/policy.ts'
 import { ContainerNetwork } from '../network/host/containers.ts'
 import { connectStore } from '../units/host/store.ts'
 import type { Facts } from './boot.ts'
+import { Cutter } from './cutter.ts'
 import { KEY_FILE } from './files.ts'
 import { knock } from './knock.ts'
 import { Loop, type Outward } from './loop.ts'
@@ -35,6 +37,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
   readonly #signal: AbortSignal
   readonly #state: State
   readonly #kernel: Kernel
+  readonly #cutter: Cutter
   readonly #loop: Loop
   /** Who waits for an answer of the core, by the ID of the question. */
   readonly #askers = new Map<number, { kind: string; resolve(answer: Answer): void }>()
@@ -55,6 +58,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
     this.#view = viewOf(this.#state)
     this.#kernel = new Kernel({ keyFile: root + KEY_FILE, tool })
     this.poller = new Poller(wires, this.#view.self.address)
+    this.#cutter = new Cutter({ tool, poller: this.poller, clock: systemClock, log })
     this.policy = new PolicyFollower(root, log, () => this.#loop.reapply())
     this.network = new ContainerNetwork({
       root,
@@ -116,6 +120,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
     this.poller.close()
     this.policy.close()
     await this.#loop.settled()
+    this.#cutter.close()
     await this.network.close()
   }
 
@@ -216,6 +221,7 @@ export class Member extends EventEmitter<{ applied: [] }> {
   async #apply(view: View, reset: readonly string[]): Promise<void> {
     const { boot, mtu, local } = this.#facts
     this.#view = view
+    this.#cutter.follow(view)
     const firewall = this.policy.facts
     await this.network.apply(view, containers =>
       this.#kernel.apply(plan({ settings: boot.settings, view, mtu, local, containers, firewall }), reset),

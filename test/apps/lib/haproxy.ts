@@ -20,6 +20,8 @@ export interface ProxyOptions {
   /** The first route must be plain, and answer 200. */
   wants: Pick<Wants, 'routes' | 'ports'>
   certificates?: ReadonlyMap<string, string>
+  /** Gives the instances of a name another address than `HOST`. */
+  addressOf?: (name: string) => string
   timeFactor?: number
   env?: NodeJS.ProcessEnv
   /** Writes the configuration instead of this checkout's code. */
@@ -45,7 +47,7 @@ export class LoneProxy {
   /** Returns when the first route answers. */
   static async start(options: ProxyOptions): Promise<LoneProxy> {
     const folder = await mkdtemp(join(tmpdir(), 'orlop-proxy-'))
-    const names = await serveNames(() => [HOST])
+    const names = await serveNames(name => [options.addressOf?.(name) ?? HOST])
     const proxy = new LoneProxy(folder, await freeWebOffset(), await ProxyLog.open(), names)
     await proxy.#run(options).catch(async error => {
       await proxy.close()
