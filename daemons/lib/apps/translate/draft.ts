@@ -72,6 +72,8 @@ export interface Draft {
   composeNetworks?: { name: string; isInternal: boolean }[]
   dependsOn: string[]
   startsAfter?: string[]
+  /** Another service depends on it. */
+  isNeeded?: boolean
   /** TCP ports that answer on every machine. */
   ports: PublishedPort[]
   /** Ports in the container of all published TCP ports. */

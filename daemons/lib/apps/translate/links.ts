@@ -33,6 +33,7 @@ function readDependencies(draft: Draft, drafts: ReadonlyMap<string, Draft>, link
       continue
     }
     draft.dependsOn.push(name)
+    other.isNeeded = true
     if (['', 'service_started'].includes(condition.text()))
       draft.startsAfter = [...(draft.startsAfter ?? []), name]
     if (condition.text() !== 'service_completed_successfully') continue

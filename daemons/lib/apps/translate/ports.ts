@@ -31,6 +31,7 @@ const MESH_PORTS: readonly { port: number; protocols: string[]; at: string; owne
 /** Web and mail servers often trust private networks, and ban visitors by their address. */
 const WEB_PORTS = [80, 443, 3000, 8000, 8080, 8443]
 const MAIL_PORTS = [25, 110, 143, 465, 587, 993, 995, 4190]
+const SMTP_PORT = 25
 const ANOTHER_PORT = 'Publish it under another number, or use --route'
 
 /** `readPorts` reads the key `ports`. Compose has made one entry of each port of a range in the container. */
@@ -162,10 +163,32 @@ function refuseWebPorts(draft: Draft): void {
   }
 }
 
+/**
+ * Behind the proxy every sender has a private address: SPF fails, and to trust that address makes an open relay. A port
+ * that runs on every machine stays there, since MX records may name any of them.
+ */
+function bindSmtp(draft: Draft): void {
+  const { name, bindings, context } = draft
+  const smtp = draft.ports.filter(({ published, address }) => published === SMTP_PORT && !isLoopback(address))
+  const isRunning = context.input.running?.ports.some(
+    ({ published, address }) => published === SMTP_PORT && !isLoopback(address),
+  )
+  if (smtp.length === 0 || isRunning || draft.data.size === 0 || draft.count > 1 || isInternal(draft)) return
+  draft.ports = draft.ports.filter(port => !smtp.includes(port))
+  for (const { address, target } of smtp) {
+    const key = `${target}/tcp`
+    bindings.set(key, [...(bindings.get(key) ?? []), { HostIp: address, HostPort: `${SMTP_PORT}` }])
+  }
+  context.report.note(
+    `port ${SMTP_PORT} of ${name} has mode: host, so that it sees each sender's address. Point the MX record at the app's home`,
+  )
+}
+
 /** `portsOf` returns the ports that answer on every machine. A port with a route is not among them. */
 export function portsOf({ report }: Context, drafts: ReadonlyMap<string, Draft>, routes: Route[]): Port[] {
   for (const draft of drafts.values()) {
     replaceWebPorts(draft, routes)
+    bindSmtp(draft)
     if (routes.length > 0) refuseWebPorts(draft)
     if (draft.bindings.size > 0)
       report.noteFor(

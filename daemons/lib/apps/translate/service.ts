@@ -47,7 +47,7 @@ export function serviceOf(
     kind: draft.isGlobal ? 'global' : draft.isJob ? 'job' : 'service',
     count: draft.isGlobal ? 1 : draft.count,
     isAtHome,
-    ...paceOf(draft, stopsFirst(draft)),
+    ...paceOf(draft, stopsFirst(draft, routed.length > 0)),
     dependsOn: draft.dependsOn,
     ...(draft.startsAfter && { startsAfter: draft.startsAfter }),
     monitorMs: draft.monitorMs,
@@ -106,7 +106,7 @@ function isOnlyOnLoopback({ ports, tcpTargets }: Draft): boolean {
   return local.length > 0 && local.length === tcpTargets.length
 }
 
-function stopsFirst(draft: Draft): string {
+function stopsFirst(draft: Draft, isRouted: boolean): string {
   const paths = draft.context.systemPaths?.filter(one => one.service === draft.name) ?? []
   const writes = paths.some(one => one.isWritable)
   // Two versions can read one configuration below /etc.
@@ -115,7 +115,26 @@ function stopsFirst(draft: Draft): string {
     return 'it has data'
   if (draft.bindings.size > 0) return 'Docker publishes its ports'
   if (draft.networkMode === 'host') return "it has the host's network"
+  if (draft.order === '' && !isRouted && isNamedWorker(draft)) return 'it has a container_name and no port'
   return draft.order === 'stop-first' ? BY_ORDER : ''
+}
+
+/** Compose never runs two containers of one name. Two of a scheduler would do its work twice, and nobody calls it. */
+function isNamedWorker({ field, count, isGlobal, isJob, isNeeded, tcpTargets }: Draft): boolean {
+  const isCalled = isNeeded || tcpTargets.length > 0 || !field.get('expose').isEmpty
+  return count === 1 && !isGlobal && !isJob && !isCalled && !field.get('container_name').isEmpty
+}
+
+/** `noteDockerNames` warns an app with Docker's socket, whose programs may look for a container by its name. */
+export function noteDockerNames(drafts: readonly Draft[]): void {
+  const sources = drafts.flatMap(({ targets }) => [...targets.values()].map(({ shown }) => shown))
+  if (!sources.some(source => source.endsWith('/run/docker.sock'))) return
+  for (const { name, field, context } of drafts)
+    if (!field.get('container_name').isEmpty)
+      context.report.noteFor(
+        name,
+        `unlike in Compose, Docker's socket does not know a container_name. Find the container by docker ps --filter name=^${context.app}.SERVICE.r`,
+      )
 }
 
 /**

@@ -19,7 +19,7 @@ import { rootNotes } from './root.ts'
 import { readRouteEntries } from './route-entries.ts'
 import { addMountPoints, checkSentSize } from './sent.ts'
 import { settleSeparation } from './separation.ts'
-import { serviceOf, settleTies } from './service.ts'
+import { noteDockerNames, serviceOf, settleTies } from './service.ts'
 import { INSTANCES_MAX, readService } from './service-keys.ts'
 
 export const SERVICES_MAX = 100
@@ -70,6 +70,7 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   const routes = routesOf(context, drafts, entries)
   const ports = portsOf(context, drafts, routes)
   settleTies([...drafts.values()])
+  noteDockerNames([...drafts.values()])
   const names = [...drafts.keys()]
   const services = [...drafts.values()].map((draft, at) => serviceOf(draft, networks[at]!, routes, names))
   const data = [...context.data.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
