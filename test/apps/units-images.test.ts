@@ -39,12 +39,12 @@ t.test('callers share one pull, and get the digest of the pulled repository', as
     orlopLabels: [],
     bytes: 1000,
   })
-  t.equal(lines.at(-1), 'localhost:5000/db:17: 0123456789ab: Pull complete')
+  t.equal(lines.at(-1), 'localhost:5000/db:17: pulled, 1 of 1 layers')
   await images.fetch(reference, quiet)
   t.equal(fake.pulls.length, 2, 'an image that is there needs no registry')
   fake.images.clear()
   await images.fetch(reference, quiet)
-  t.equal(fake.pulls.at(-1), reference)
+  t.equal(fake.pulls.at(-1), reference.replace(':17@', '@'))
 })
 
 t.test('an image that the cluster cannot use is refused', async t => {
@@ -54,7 +54,7 @@ t.test('an image that the cluster cannot use is refused', async t => {
   await t.rejects(images.facts('no', quiet), { message: /^cannot pull no: pull access denied for no,/ })
   for (const name of ['--help', '', 'a b', 'a/../b', 'a?b', 'a\n'])
     await t.rejects(images.facts(name, quiet), { message: /is an invalid image name$/ }, JSON.stringify(name))
-  t.strictSame(fake.pulls, ['arm', 'no'])
+  t.strictSame(fake.pulls, ['arm:latest', 'no:latest', 'no'], "root's command gets the second try")
   await t.rejects(new Images(docker, [`${fake.socketPath}.none`]).facts('x', quiet), {
     message: 'cannot pull x: cannot start docker (ENOENT)',
   })

@@ -8,7 +8,8 @@ import { own } from '#lib/apps/translate/field.ts'
 import { type ProjectImage, projectImagesOf } from '#lib/apps/translate/images.ts'
 import type { Arch } from '#lib/architecture.ts'
 import { describeFailure } from '#lib/errors.ts'
-import { ImageUnavailable, PullFailed } from '../docker/image.ts'
+import { inParallel } from '#lib/parallel.ts'
+import { ImageUnavailable, PULLS_MAX, PullFailed } from '../docker/image.ts'
 import type { PulledFacts } from '../docker/marks.ts'
 
 export interface ImageSources {
@@ -53,12 +54,17 @@ export async function planImages(
     notes: [],
     reminders: [],
   }
-  for (const image of projectImagesOf(request.project)) {
+  const [all, outcomes] = [projectImagesOf(request.project), new Map<ProjectImage, Outcome>()]
+  const find = async (image: ProjectImage): Promise<void> => {
     const given = image.services.map(service => own(request.images, service)).find(Boolean)
-    const runs = runningFacts(image, running)
     const outcome: Outcome = given
       ? { kind: 'known', facts: given }
-      : await outcomeOf(image, runs, request.pull, sources)
+      : await outcomeOf(image, runningFacts(image, running), request.pull, sources)
+    outcomes.set(image, outcome)
+  }
+  await inParallel(all, find, PULLS_MAX)
+  for (const image of all) {
+    const [outcome, runs] = [outcomes.get(image)!, runningFacts(image, running)]
     if (outcome.kind === 'guessed') {
       Object.assign(planned.images, outcome.images)
       continue
@@ -80,6 +86,22 @@ export async function planImages(
     }
   }
   return planned
+}
+
+/** `assumedImages` returns the images of a plan if no tag has moved, or undefined if the plan asks no registry. */
+export async function assumedImages(
+  request: DeployBody,
+  running: Revision | undefined,
+  { keep: _, ...sources }: ImageSources,
+): Promise<Record<string, ImageFacts> | undefined> {
+  let asksRegistry = false
+  const guess: ImageSources['guess'] = (image, work) => {
+    asksRegistry ||= work === 'pull'
+    const runs = runningFacts(image, running)
+    return runs === undefined ? {} : Object.fromEntries(image.services.map(service => [service, runs]))
+  }
+  const { images } = await planImages(request, running, { ...sources, guess })
+  return asksRegistry ? images : undefined
 }
 
 /** Services of one name may run different images, if an older release deployed them. The built one counts. */

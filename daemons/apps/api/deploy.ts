@@ -5,6 +5,7 @@ import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
 import { type Cluster, outline, type Plan, planOf, runningOf } from '#lib/apps/plan/plan.ts'
 import { applyTags } from '#lib/apps/plan/tags.ts'
+import type { Project } from '#lib/apps/project.ts'
 import { type ImageFacts, keyOf, type Revision } from '#lib/apps/revision.ts'
 import { headForDeploy, touchesData } from '#lib/apps/rollout/begin.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
@@ -15,7 +16,7 @@ import type { Policy } from '#lib/firewall/policy.ts'
 import { printable } from '#lib/printable.ts'
 import type { AppStore } from '../store/store.ts'
 import type { Backups } from '../world.ts'
-import { type ImageSources, planImages } from './deploy-images.ts'
+import { assumedImages, type ImageSources, planImages } from './deploy-images.ts'
 import { Refusal } from './refusal.ts'
 
 const BY_CHARACTERS_MAX = 100
@@ -97,6 +98,8 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   const kept = (running?.arch ?? DEFAULT_ARCH) === arch ? running : undefined
   const sources = { ...planning, pull: (name: string) => planning.pull(name, arch) }
   const { project, fileNames, reminders: tags } = applyTags(request.project, request.choices.tags, running)
+  const refused = await refusedAnyway(request, { ...before, proxies }, { project, kept }, planning)
+  if (refused !== undefined) return refused
   const { images, unsent, wanted, ...said } = await planImages({ ...request, project }, kept, sources)
   // The client knows only the file's image, and would send that in place of a tag that its registry lacks.
   for (const service of fileNames.keys()) for (const asked of [unsent, wanted]) delete asked[service]
@@ -119,6 +122,28 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
     unsent,
     wanted,
   }
+}
+
+/**
+ * `refusedAnyway` returns a plan with the refusals that no image can lift, if a registry is about to be asked. They are
+ * those that stand both if the images turn out to be the ones that run, and if nothing is known of them.
+ */
+async function refusedAnyway(
+  request: DeployBody,
+  cluster: Cluster,
+  { project, kept }: { project: Project; kept: Revision | undefined },
+  planning: Planning,
+): Promise<PlanBody | undefined> {
+  if (planning.guess !== undefined) return undefined
+  const images = await assumedImages({ ...request, project }, kept, planning)
+  if (images === undefined) return undefined
+  const body = await planWithHolders(request, cluster, images, planning)
+  if (body.refusals.length === 0) return undefined
+  // An image's own volume may be the one that --share names, or that the archive fills.
+  const blind: DeployBody = { ...request, share: [], ...(request.start && { start: 'empty' }) }
+  const { refusals: others } = await planWithHolders(blind, cluster, {}, planning)
+  const refusals = body.refusals.filter(line => others.includes(line))
+  return refusals.length === 0 ? undefined : { ...body, refusals }
 }
 
 function lockNotes(machines: readonly string[]): string[] {

@@ -11,11 +11,17 @@ const DENIED =
 const UNKNOWN = /(^|: )(manifest|name) unknown|\b(manifest for|repository|artifact) \S+ not found|HTTP 404\b/
 const RATE_LIMITED = /(^|: )toomanyrequests|(HTTP|status:) 429\b/
 
+/** So many images of an app are pulled at once. Docker has its own bound on the layers that it downloads. */
+export const PULLS_MAX = 6
+
 /** `PullFailed` says why a pull has failed. Another try may succeed. */
 export class PullFailed extends UserError {}
 
 /** `ImageUnavailable` means that the registry has answered, and lacks or denies the image. The client may have it. */
 export class ImageUnavailable extends PullFailed {}
+
+/** `PullStalled` means that a pull has stood still, and was ended. */
+export class PullStalled extends PullFailed {}
 
 /** `pullFailure` makes an error of Docker's words. @param username that of the cluster's login, if it was used */
 export function pullFailure(reference: string, reason: string, username?: string): PullFailed {

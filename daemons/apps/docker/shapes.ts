@@ -69,7 +69,16 @@ export interface PullEvent {
   /** A tag, or the start of a layer's hash. */
   id?: string
   status?: string
+  /** In bytes. */
+  progressDetail?: { current?: number; total?: number }
   error?: string
+}
+
+/** The settings of Docker that bear on a pull. */
+export interface DockerInfo {
+  DockerRootDir?: string
+  /** With containerd's store, it has the pair `driver-type`. */
+  DriverStatus?: [string, string][] | null
 }
 
 /** The parts of a request to create a container. */

@@ -11,6 +11,7 @@ import type {
   ContainerDetails,
   ContainerRequest,
   DockerEvent,
+  DockerInfo,
   ImageDetails,
   ListedContainer,
   ListedImage,
@@ -47,6 +48,11 @@ export class Docker {
   /** Work in the background asks this first, so that it does not start a Docker that is off. */
   isRunning(): Promise<boolean> {
     return isThere(this.#socketPath.replace(/\.sock$/, '.pid'))
+  }
+
+  /** Returns undefined if something between appd and Docker hides the call. */
+  info(): Promise<DockerInfo | undefined> {
+    return unless(404, unless(403, this.#ask('GET', '/info')))
   }
 
   inspectContainer(name: string): Promise<ContainerDetails | undefined> {
@@ -191,12 +197,16 @@ export class Docker {
     await this.#ask('POST', '/auth', authOf(registry, login), text => withoutPassword(text, login))
   }
 
-  /** Pulls with a login, which travels in a header. A failure that comes after the first event is an event too. */
-  async *pull(reference: string, login: LoginBody, signal: AbortSignal): AsyncGenerator<PullEvent> {
+  /** Pulls. A login travels in a header. A failure that comes after the first event is an event too. */
+  async *pull(
+    reference: string,
+    login: LoginBody | undefined,
+    signal: AbortSignal,
+  ): AsyncGenerator<PullEvent> {
     checkReference(reference)
     const { repository: fromImage, tag, digest } = parseReference(reference)
     // Go's decoder wants the padding that Node's base64url leaves out, and takes a header without it for no login.
-    const auth = Buffer.from(JSON.stringify(authOf(registryOf(reference), login)))
+    const auth = Buffer.from(JSON.stringify(login ? authOf(registryOf(reference), login) : {}))
       .toString('base64')
       .replaceAll('+', '-')
       .replaceAll('/', '_')

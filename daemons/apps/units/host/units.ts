@@ -10,6 +10,7 @@ import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { thisMachine } from '#lib/host/machine-id.ts'
 import { DOCKER_ENV, MESH_SETTINGS } from '#lib/mesh-files.ts'
+import { inParallel } from '#lib/parallel.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
 import { Wakeup } from '#lib/time/wakeup.ts'
@@ -19,6 +20,7 @@ import { APP_LABEL } from '../../data/volumes.ts'
 import type { Docker } from '../../docker/host/docker.ts'
 import type { Images } from '../../docker/host/images.ts'
 import { READER_LABEL, Users } from '../../docker/host/users.ts'
+import { PULLS_MAX } from '../../docker/image.ts'
 import type { ContainerRequest } from '../../docker/shapes.ts'
 import type { AppStore } from '../../store/store.ts'
 import { Answers, type AnswersOptions } from './answers.ts'
@@ -186,8 +188,9 @@ export class Units {
   }
 
   async fetchImages({ services }: Revision, names: readonly string[]): Promise<void> {
-    for (const { name, image } of services)
-      if (names.includes(name)) await this.#options.images.fetch(image.reference, () => {})
+    const references = services.filter(({ name }) => names.includes(name)).map(({ image }) => image.reference)
+    const fetch = (reference: string) => this.#options.images.fetch(reference, () => {})
+    await inParallel([...new Set(references)], fetch, PULLS_MAX)
   }
 
   /** Removes what a crash or a removed app has left: its copies with their secrets, containers and network. */
