@@ -1,3 +1,4 @@
+import type { RouteTraffic } from '#lib/apps/traffic/shapes.ts'
 import { Metrics, type Sample } from '#lib/metrics/metrics.ts'
 import type { Seen } from '#lib/troubles/seen.ts'
 import type { Trouble } from '#lib/troubles/shapes.ts'
@@ -44,6 +45,28 @@ export function metricsText(seen: Seen, troubles: readonly Trouble[]): string {
     apps.flatMap(({ name, ingress }) =>
       (ingress?.certificates ?? []).flatMap(({ host, expiresAt }) => time({ app: name, host }, expiresAt)),
     ),
+  )
+  const routes = (read: (route: RouteTraffic) => number | undefined) =>
+    apps.flatMap(({ name, traffic }) =>
+      (traffic?.routes ?? []).flatMap(route => {
+        const value = read(route)
+        return value === undefined ? [] : { labels: { app: name, route: route.urls[0]! }, value }
+      }),
+    )
+  add(
+    'route_requests',
+    'The requests of a route in the last hour.',
+    routes(one => one.requests),
+  )
+  add(
+    'route_errors',
+    'The answers with 5xx of a route in the last hour.',
+    routes(one => one.errors),
+  )
+  add(
+    'route_latency_seconds',
+    'The mean time until the headers of an answer in the last hour.',
+    routes(({ latencyMs }) => latencyMs && latencyMs / 1000),
   )
   return metrics.text()
 }

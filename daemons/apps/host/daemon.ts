@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { APPS_UNIT } from '#lib/apps/names.ts'
+import { allWithTraffic } from '#lib/apps/traffic/routes.ts'
 import { describeFailure } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import type { Address } from '#lib/http/host/listen.ts'
@@ -16,6 +17,7 @@ import { maintenanceRoute } from '../api/host/maintenance.ts'
 import { oneOffRoutes } from '../api/host/one-off.ts'
 import { ApiServer } from '../api/host/server.ts'
 import { Sites, siteRoutes } from '../api/host/sites.ts'
+import { Traffic } from '../api/host/traffic.ts'
 import { AppData } from '../data/host/data.ts'
 import { Docker } from '../docker/host/docker.ts'
 import { Users } from '../docker/host/users.ts'
@@ -72,14 +74,14 @@ export async function runDaemon(
   const backups = await openBackups({ ...shared, images: imageParts.forBackups }, around)
   const own = { root, machineId, keys, store, fleet, sites }
   const parts = { ...own, images, data, courier, ingress, mesh, backups, firewalls: new FirewallWatch(own) }
-  const apps = () => listing(parts)
+  const traffic = new Traffic({ ...own, haproxy: ingress.proxy.haproxy, minuteMs: around.roundMs })
+  const apps = async () => allWithTraffic(...(await Promise.all([listing(parts), traffic.look()])))
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
   const watchers = [alerts, backups]
   const server = new ApiServer(
     [
       ...appRoutes(parts).concat(maintenanceRoute(parts)),
-      ...alerts.routes,
-      ...backups.routes,
+      ...[alerts, backups, traffic].flatMap(part => part.routes),
       ...drainRoutes({ store, fleet, ingress, restart }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
@@ -93,9 +95,7 @@ export async function runDaemon(
   void store.run(signal)
   const leading = { watchers, noteAnswers: noteAnswers.bind(null, around.proxy.nameServer) }
   void new Leader({ ...own, ...leading, siteOf: id => sites.of(id), clock, log }).run(signal)
-  void ingress.run(signal)
-  void restart.run(signal)
-  void monitor.run(signal)
+  for (const part of [ingress, restart, monitor, traffic]) void part.run(signal)
   void keepLoginWarning({ keys, version: () => readVersion(root) }, around, signal)
   void followForNginx({ mesh, docker, machineId, log, onListing }, signal)
   for (const address of addresses) await server.listen(address)

@@ -16,6 +16,7 @@ import type {
   ServiceBody,
 } from '#lib/apps/shapes.ts'
 import { PORT_CLOSED, UNHEALTHY } from '#lib/apps/status/lines.ts'
+import { errorsText, latencyText, uncountedLines, urlsText } from '#lib/apps/traffic/text.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
 import { maintenanceLines } from './maintenance.ts'
 import { lastExitText, memoryText, restartsOf } from './past.ts'
@@ -145,7 +146,19 @@ export function appsLines({ apps, unreadable }: AppsBody): string[] {
     ...unreadable.map(({ name, reason }) => [name, '-', '-', reason]),
   ])
   const notes = [...apps.flatMap(accessNotes), ...new Set(apps.flatMap(app => app.firewallNotes ?? []))]
-  return [...table, ...notes.map(note => `note: ${note}`)]
+  return [...table, ...trafficLines(apps), ...notes.map(note => `note: ${note}`)]
+}
+
+function trafficLines(apps: readonly AppBody[]): string[] {
+  const all = apps.flatMap(({ traffic }) => traffic ?? [])
+  const rows = all
+    .flatMap(({ routes }) => routes)
+    .map(one => [urlsText(one.urls), String(one.requests), errorsText(one), latencyText(one)])
+  if (rows.length === 0) return []
+  return [
+    ...columns([['ROUTE, LAST HOUR', 'REQUESTS', '5XX', 'LATENCY'], ...rows]),
+    ...[...new Set(all.flatMap(uncountedLines))].map(line => `note: ${line}`),
+  ]
 }
 
 function accessNotes({ name, published = [], services }: AppBody): string[] {
@@ -179,6 +192,7 @@ export function appLines(app: AppBody, now: number): string[] {
       : columns([['SERVICE', 'READY', 'MACHINES', ...facts('RESTARTS', 'MEMORY'), 'WHY'], ...rows])),
     ...services.map(lastExitText).flatMap(text => (text === '' ? [] : `last exit: ${text}`)),
     ...entranceLines(app, now),
+    ...trafficLines([app]),
     ...services.flatMap(one => (one.root === undefined ? [] : `${one.name} ${rootText(one.root)}`)),
     ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is unreachable'}`]),
     ...(revisions.length === 0 ? [] : [`revisions: ${revisions.join(', ')}`]),
@@ -241,7 +255,7 @@ function stateOf(app: AppBody): string {
   return phaseOf(app) + (app.maintenance ? ', in MAINTENANCE' : '')
 }
 
-function phaseOf({ phase, services, waiting, ingress }: AppBody): string {
+function phaseOf({ phase, services, waiting, ingress, traffic }: AppBody): string {
   if (phase === 'removed') return 'removed, its data is kept'
   if (phase !== 'running' && phase !== 'failed')
     return waiting === '' ? phase : `${phase}, waits for ${waiting}`
@@ -255,6 +269,7 @@ function phaseOf({ phase, services, waiting, ingress }: AppBody): string {
     phase +
     some(down, 'is down', 'are down') +
     some(short, 'lacks instances', 'lack instances') +
+    (traffic?.routes.some(({ isFailing }) => isFailing) ? ', a route mostly answers 5xx' : '') +
     (isTroubled ? ', a port or route has trouble' : '')
   )
 }

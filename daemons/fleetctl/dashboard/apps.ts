@@ -7,6 +7,8 @@ import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { AppBody, ServiceBody } from '#lib/apps/shapes.ts'
+import type { AppTraffic } from '#lib/apps/traffic/shapes.ts'
+import { trafficText, uncountedLines, urlsText } from '#lib/apps/traffic/text.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
 import { moveOf, serviceState } from '#lib/troubles/apps.ts'
 import { deployText, lastExitText, memoryText, restartsOf } from '../apps/past.ts'
@@ -40,9 +42,23 @@ export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
       ...urls.map(url => ({ text: url, ...(!url.includes('*') && { url }) })),
       ...ports.map(({ address, published }) => ({ text: `port ${address && `${address}:`}${published}` })),
     ],
+    ...(app.traffic && { traffic: trafficRows(app.traffic) }),
     ...(access.length > 0 && { access }),
     services: services.map(service => serviceRow(app, service)),
   }
+}
+
+function trafficRows(traffic: AppTraffic): AccessRow[] {
+  // The page shows only the first rows of a long list.
+  const routes = traffic.routes.toSorted((a, b) => Number(b.isFailing ?? 0) - Number(a.isFailing ?? 0))
+  return [
+    ...routes.map(one => ({
+      what: urlsText(one.urls),
+      text: trafficText(one),
+      isWarning: one.isFailing === true,
+    })),
+    ...uncountedLines(traffic).map(text => ({ what: 'not counted', text, isWarning: true })),
+  ]
 }
 
 /** These are no troubles: a user may want each of them, and a trouble that lasts sends an alert. */

@@ -23,11 +23,12 @@ export function machinesOf(seen: Seen): { row: MachineRow; troubles: Trouble[] }
     const hasLock = seen.listing?.lockHolders.includes(id) === true
     const { facts = {}, away } = (isUp && seen.apps && seen.facts.get(id)) || {}
     const troubles = machineTroubles(seen, machine)
-    const { version = '', memory, disk } = facts
+    const { version = '', load, memory, disk } = facts
     const row: MachineRow = {
       ...{ id, name, address, isUp, homeOf, version },
       level: troubles.toSorted(byLevel)[0]?.level ?? 'good',
       units: isUp ? (states.get(id)?.length ?? 0) : 0,
+      ...(load && { load }),
       ...(memory && { memory }),
       ...(disk && { disk }),
       notes: [

@@ -7,7 +7,7 @@
  *   GET /api/journal?unit=NAME&machine=ID   a stream of JournalLine: the last JOURNAL_LINES_MAX, then the new ones
  */
 
-import type { Usage } from '#lib/apps/machines.ts'
+import type { Load, Usage } from '#lib/apps/machines.ts'
 import type { Dot, Trouble as Keyed, Level, UnitRow } from '#lib/troubles/shapes.ts'
 
 export type { Dot, Level, UnitRow }
@@ -48,6 +48,8 @@ export interface AppRow {
   /** Its last backup and test, in words. Absent for an app without data. */
   backup?: string
   links: { text: string; url?: string }[]
+  /** The figures of each route. Absent without routes, and for an older appd. */
+  traffic?: AccessRow[]
   /** The access to each port, and the services that are root. Absent if there is nothing to say. */
   access?: AccessRow[]
   services: ServiceRow[]
@@ -82,6 +84,7 @@ export interface MachineRow {
   /** The apps whose data it has. */
   homeOf: string[]
   version: string
+  load?: Load
   memory?: Usage
   disk?: Usage
   /** The state of its update, or the reason why its facts are missing. */

@@ -45,9 +45,16 @@ export interface Usage {
   totalBytes: number
 }
 
+export interface Load {
+  /** The kernel's load average of the last minute. */
+  average: number
+  processors: number
+}
+
 /** A fact that the machine cannot read is absent. */
 export interface MachineFacts {
   version?: string
+  load?: Load
   memory?: Usage
   /** The fullest of the file systems that hold images and data. */
   disk?: Usage & { path: string }

@@ -5,6 +5,7 @@ import type { Home, Phase, RolloutFailure, Seed, WorkNote } from './head.ts'
 import type { ChoiceChanges, Project } from './project.ts'
 import type { ContainerReport } from './reports.ts'
 import type { Deployed, ImageFacts, Port, Route } from './revision.ts'
+import type { AppTraffic } from './traffic/shapes.ts'
 
 /*
  * The API of appd (docs/protocols/apps.md, "API"). An error is a status with fleet's `ErrorBody`. The answers marked
@@ -238,6 +239,8 @@ export interface AppBody {
   ruledRoutes?: Route[]
   /** Absent if the app has no port and no route. */
   ingress?: IngressBody
+  /** Clients add it from `GET /v1/traffic`, so that no other question waits for all machines. It is not part of the tag. */
+  traffic?: AppTraffic
   maintenance?: { since: number; by: string; hasPage: boolean }
   /** The machines whose proxy has yet to follow the last switch of `maintenance`, to on or to off. */
   laggingProxies?: string[]

@@ -8,6 +8,7 @@ import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
 import { causeOf } from '../apps/status/cause.ts'
 import { workText } from '../apps/status/work.ts'
 import { maintenanceTroubles } from './maintenance.ts'
+import { isStopped, routeTroubles } from './routes.ts'
 import type { AlertHints, Dot, Level, Trouble } from './shapes.ts'
 import { byLevel, clockText } from './words.ts'
 
@@ -70,6 +71,7 @@ export function appTroubles(app: AppBody, now: number, backupAt?: number): Troub
   return [
     ...failureOf(app),
     ...short,
+    ...routeTroubles(app),
     ...slowTroubles(app),
     ...ingressTroubles(app, now),
     ...maintenanceTroubles(app, now),
@@ -131,14 +133,12 @@ function waitsForHome(app: AppBody, service: ServiceBody): boolean {
 }
 
 function hintsOf(app: AppBody, service: ServiceBody): AlertHints {
-  const { ready, wanted, instances } = service
-  if (ready + instances.filter(({ state }) => state === 'stopped').length >= wanted)
-    return { kind: 'intended' }
+  if (isStopped(service)) return { kind: 'intended' }
   if (waitsForHome(app, service)) return {}
   // The rest of an app often fails without its data.
   if (app.services.some(other => waitsForHome(app, other))) return { kind: 'effect' }
   const own = causeOf(app, service).text
-  const exit = instances.find(({ state, lastExit }) => state !== 'passed' && lastExit)?.lastExit
+  const exit = service.instances.find(({ state, lastExit }) => state !== 'passed' && lastExit)?.lastExit
   return { why: exit === undefined ? own : `${own}; it ${exitText(exit)}` }
 }
 

@@ -58,6 +58,8 @@ export function unseenOf(seen: Seen, now: number): string[] {
       .filter(({ id }) => !isUp(seen, id) || seen.facts.get(id)?.facts === undefined)
       .map(({ id }) => `machine ${id}`),
     ...[...unsettled, ...unreadable].map(({ name }) => `app ${name}`),
+    // All visitors may come through the machine that is silent.
+    ...[...apps.filter(({ traffic }) => traffic?.silent), ...unreadable].map(({ name }) => `routes ${name}`),
     ...unseenWarnings(seen, now),
     // Another appd counts the lock's hour from the start.
     ...(seen.listing?.lockHolders ?? []).map(id => `lock ${id}`),

@@ -190,8 +190,10 @@ export async function readFacts(root: string): Promise<MachineFacts> {
       read(UPDATE_STATUS, text => 1000 * Number(JSON.parse(text).failingSince)),
       stateFaultOf(root),
     ])
+  const load = await loadOf(root).catch(() => undefined)
   return {
     ...(version && { version }),
+    ...(load && { load }),
     ...(memory && { memory }),
     ...(disk && { disk }),
     ...(update && { update }),
@@ -201,6 +203,12 @@ export async function readFacts(root: string): Promise<MachineFacts> {
     ...(failing && { updatesFailSince: failing }),
     ...(stateFault && { stateFault }),
   }
+}
+
+async function loadOf(root: string): Promise<MachineFacts['load']> {
+  const average = Number.parseFloat(await readFile(`${root}/proc/loadavg`, 'utf8'))
+  const processors = (await readFile(`${root}/proc/stat`, 'utf8')).match(/^cpu\d/gm)?.length
+  return average >= 0 && processors !== undefined ? { average, processors } : undefined
 }
 
 /** After an error ext4 may refuse writes while /proc/mounts still says `rw`, so a file is opened for writing. */

@@ -10,6 +10,7 @@ import { thisMachine } from '#lib/host/machine-id.ts'
 import { tryTool } from '#lib/host/run.ts'
 import { printable } from '#lib/printable.ts'
 import type { Layout, ProxyConfig } from '../config.ts'
+import type { Stats } from '../counters.ts'
 import { commandsBetween, needsReload } from '../live.ts'
 
 const ANSWER_MS_MAX = 60_000
@@ -32,6 +33,7 @@ export interface ProxyPlace extends Layout {
 
 /** `HAProxy` gives configurations to this machine's proxy. */
 export class HAProxy {
+  beforeReload: () => Promise<void> = async () => {}
   readonly #place: ProxyPlace
 
   constructor(place: ProxyPlace) {
@@ -70,6 +72,7 @@ export class HAProxy {
     await this.#write(NAME, text)
     if (before === undefined) await this.#place.control('restart')
     else if (!(await this.#tell(commandsBetween(before, text))) || needsReload(before, text)) {
+      await this.beforeReload()
       const answer = (await this.#ask('reload')) ?? ''
       if (!answer.startsWith('Success=1')) {
         await this.#write(NAME, before)
@@ -93,13 +96,27 @@ export class HAProxy {
     if (await this.isInstalled()) await this.#place.control('stop')
   }
 
+  /** Returns the counters of the backends, also from the earlier workers that still serve. @throws UserError */
+  async stats(): Promise<Stats> {
+    const stats = new Map<string, string | undefined>()
+    for (const pid of await this.#workers())
+      stats.set(pid, await this.#ask(`@!${pid} show stat -1 2 -1`).catch(() => undefined))
+    return stats
+  }
+
+  /** The newest comes first. */
+  async #workers(): Promise<string[]> {
+    const listing = await this.#ask('show proc')
+    // A master that closes the connection for a reload has not lost its workers.
+    if (listing === '') throw new UserError('HAProxy does not list its processes')
+    return [...(listing ?? '').matchAll(/^(\d+) +worker /gm)].map(([, pid]) => pid!)
+  }
+
   /** Sends commands to all workers, since requests also wait in earlier ones. Tells whether the newest took them. */
   async #tell(batches: readonly string[][]): Promise<boolean> {
     if (batches.length === 0) return true
-    const listing = (await this.#ask('show proc').catch(() => '')) ?? ''
     const answers: (string | undefined)[] = []
-    // The newest comes first.
-    for (const [, pid] of listing.matchAll(/^(\d+) +worker /gm)) {
+    for (const pid of await this.#workers().catch(() => [])) {
       const lines = batches.map(commands => commands.map(command => `@!${pid} ${command}`).join('; '))
       for (const line of lines) answers.push(await this.#ask(line).catch(() => undefined))
     }

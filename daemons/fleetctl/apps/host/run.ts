@@ -1,4 +1,6 @@
 import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
+import { allWithTraffic, withTraffic } from '#lib/apps/traffic/routes.ts'
+import { TRAFFIC_PATH, type TrafficBody } from '#lib/apps/traffic/shapes.ts'
 import type { Context } from '../../command.ts'
 import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
@@ -67,7 +69,12 @@ async function apps(context: Context, appd: Appd): Promise<number> {
     )
     return 0
   }
-  const body = name === undefined ? await appd.json<AppsBody>('GET', '/v1/apps') : await existing(appd, name)
+  const [found, traffic] = await Promise.all([
+    name === undefined ? appd.json<AppsBody>('GET', '/v1/apps') : existing(appd, name),
+    // An older appd lacks the route, and any other failure is also that of the first question.
+    appd.json<TrafficBody>('GET', TRAFFIC_PATH).catch(() => undefined),
+  ])
+  const body = 'apps' in found ? allWithTraffic(found, traffic) : withTraffic(found, traffic)
   const lines = 'apps' in body ? appsLines(body) : appLines(body, Date.now())
   io.out(flags.on('json') ? jsonText(body) : linesText(lines))
   return 0

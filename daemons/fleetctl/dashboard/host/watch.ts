@@ -1,6 +1,8 @@
 import type { HealthBody, MachineFacts, MachinesBody } from '#lib/apps/machines.ts'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'
+import { allWithTraffic } from '#lib/apps/traffic/routes.ts'
+import { TRAFFIC_PATH, type TrafficBody } from '#lib/apps/traffic/shapes.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { Wakeup } from '#lib/time/wakeup.ts'
 import { ApiFailure } from '../../drivers/api.ts'
@@ -40,6 +42,9 @@ export class Watch {
   #answeredAt = Date.now()
   /** Infinite while its answer is awaited. */
   #healthAskedAt = 0
+  /** Likewise. */
+  #trafficAskedAt = 0
+  #traffic: TrafficBody | undefined
 
   constructor(seen: Seen) {
     this.seen = seen
@@ -157,13 +162,15 @@ export class Watch {
       seen.listing?.names[id] ? [[id, seen.listing.names[id]]] : [],
     )
     const names = { ...Object.fromEntries(gone), ...listing?.names }
-    Object.assign(seen, { apps, appdAway: undefined, listing: listing && { ...listing, names } })
+    seen.apps = allWithTraffic(apps, this.#traffic)
+    Object.assign(seen, { appdAway: undefined, listing: listing && { ...listing, names } })
     this.#misses.delete('')
     for (const id of this.#askedAt.keys())
       if (!seen.machines.some(machine => machine.id === id))
         for (const map of [this.#askedAt, this.#misses, seen.facts]) map.delete(id)
     if (!this.isShown || listing === undefined) return
     if (clock.now() - this.#healthAskedAt >= FACTS_MS) void this.#readHealth(link)
+    if (clock.now() - this.#trafficAskedAt >= FACTS_MS) void this.#readTraffic(link)
     const pending = [...this.#askedAt.values()].filter(at => at === Number.POSITIVE_INFINITY).length
     const due = seen.machines
       .map(({ id }) => ({ id, at: this.#askedAt.get(id) ?? 0 }))
@@ -179,6 +186,14 @@ export class Watch {
     // `#readApps` reports an appd that is away.
     this.seen.health = await link.askAppd<HealthBody>('/v1/health').catch(() => undefined)
     this.#healthAskedAt = clock.now()
+    this.onChange()
+  }
+
+  async #readTraffic(link: Link): Promise<void> {
+    this.#trafficAskedAt = Number.POSITIVE_INFINITY
+    this.#traffic = await link.askAppd<TrafficBody>(TRAFFIC_PATH).catch(() => undefined)
+    this.#trafficAskedAt = clock.now()
+    this.seen.apps &&= allWithTraffic(this.seen.apps, this.#traffic)
     this.onChange()
   }
 

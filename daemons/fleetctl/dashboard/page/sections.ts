@@ -1,6 +1,6 @@
 import { type ComponentChild, h } from 'preact'
 import { useState } from 'preact/hooks'
-import type { Usage } from '#lib/apps/machines.ts'
+import type { Load, Usage } from '#lib/apps/machines.ts'
 import type { AccessRow, AppRow, FixesRow, MachineRow, Trouble, UnitRow, UpdateRow } from '../shapes.ts'
 import { Dots, Mark, type Open, Section, timeOf, typed, useFirst } from './parts.ts'
 
@@ -53,7 +53,7 @@ export function Apps({
     url === undefined
       ? h('span', { class: 'hint' }, text)
       : h('a', { href: url, target: '_blank', rel: 'noreferrer' }, text)
-  const app = ({ name, level, state, backup, links, access, services }: AppRow) =>
+  const app = ({ name, level, state, backup, links, traffic, access, services }: AppRow) =>
     h(
       'article',
       { key: name, 'aria-label': name },
@@ -84,6 +84,7 @@ export function Apps({
           ),
         ),
       ),
+      traffic && h(Access, { rows: traffic }),
       access && h(Access, { rows: access }),
       backup && h('p', { class: 'backup' }, backup),
     )
@@ -151,6 +152,7 @@ export function Machines({
 }): ComponentChild {
   const all: [string, (machine: MachineRow) => ComponentChild][] = [
     ['Address', ({ address }) => address],
+    ['Load', ({ load }) => load && loadMeter(load)],
     ['Memory', ({ memory }) => memory && meter('Memory', memory)],
     ['Disk', ({ disk }) => disk && meter('Disk', disk)],
     ['Units', ({ isUp, units }) => isUp && String(units)],
@@ -203,6 +205,15 @@ function progressOf({ version, done, total }: UpdateRow): ComponentChild {
     { class: 'update' },
     `Update to ${version}: ${done} of ${total} done`,
     h('progress', { value: done, max: total, 'aria-label': `Machines that run ${version}` }),
+  )
+}
+
+function loadMeter({ average, processors }: Load): ComponentChild {
+  return h(
+    'span',
+    { class: average > processors ? 'usage full' : 'usage' },
+    `${average.toFixed(1)} on ${processors} ${processors === 1 ? 'CPU' : 'CPUs'}`,
+    h('progress', { value: Math.min(1, average / processors), 'aria-label': 'Processor load' }),
   )
 }
 
