@@ -364,8 +364,8 @@ t.test('systemd reads its files again when it has to, and else when things are c
   await f.clock.advance(10_000)
   systemd.calls.length = 0
   for (const state of ['launched', 'inactive']) {
-    await f.put('shop.web.r1@1.service', UNIT, state)
+    for (const name of ['shop.web.r1@1', 'shop.home', 'apps']) await f.put(`${name}.service`, UNIT, state)
     await f.clock.advance(120_000)
   }
-  t.match(systemd.calls.join(), /^(?!.*reload)link.*start.*disable/, "but never for an app's instance")
+  t.match(systemd.calls.join(), /^(?!.*reload)link.*start.*disable/, 'but never for the units of apps')
 })

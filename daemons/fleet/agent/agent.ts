@@ -1,4 +1,4 @@
-import { instanceOf } from '#lib/apps/names.ts'
+import { isUnitOfApps } from '#lib/apps/names.ts'
 import type { Machine } from '#lib/fleet/model.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
@@ -333,7 +333,7 @@ export class Agent {
     const { files, systemd } = this.#options
     const isReadBefore = held.hasInstall || this.#held.has(name) || (await systemd.knows(name))
     // A reload would hold up the other starts and stops of a roll-out.
-    const isQuiet = !isReadBefore && instanceOf(name) !== undefined
+    const isQuiet = !isReadBefore && isUnitOfApps(name)
     if (!isQuiet) this.#touch(isReadBefore)
     await files.write(name, text)
     try {
@@ -356,7 +356,7 @@ export class Agent {
     const { files, systemd } = this.#options
     const held = this.#held.get(name)
     const hasInstall = held?.hasInstall === true
-    const isQuiet = !hasInstall && instanceOf(name) !== undefined
+    const isQuiet = !hasInstall && isUnitOfApps(name)
     if (!isQuiet) this.#touch(hasInstall)
     await systemd.stop(name)
     try {

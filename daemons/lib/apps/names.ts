@@ -55,6 +55,11 @@ export function homeUnit(app: string): string {
   return `${app}.home.service`
 }
 
+/** `isUnitOfApps` tells whether a name is one that a deploy gives to its units. */
+export function isUnitOfApps(unit: string): boolean {
+  return unit === APPS_UNIT || unit === homeUnit(unit.split('.')[0]!) || instanceOf(unit) !== undefined
+}
+
 /** `filesFolder` returns where a service's sent files lie. Each mount is an entry named by its index. */
 export function filesFolder({ app, service, since }: Omit<Instance, 'index'>): string {
   return `/run/apps/${app}/files/${service}.r${since}`

@@ -5,7 +5,10 @@ const EACH_MS = 200
 /** An emulated machine that starts containers answers late, but not this late. */
 const ANSWER_MS_MAX = 20_000
 
-/** `Traffic` asks the given ports of the host's loopback in turn. No request is repeated, or waits for another. */
+/**
+ * `Traffic` asks the given ports of the host's loopback in turn, and repeats no request. Only one is open at a time
+ * until the first is answered, if the app `isNew`: a proxy would hold them all, and their burst would slow its start.
+ */
 export class Traffic {
   requests = 0
   /** When each failed request began. */
@@ -15,8 +18,9 @@ export class Traffic {
   readonly #open = new Set<Promise<void>>()
   readonly #timer: NodeJS.Timeout
 
-  constructor(ports: () => readonly number[]) {
+  constructor(ports: () => readonly number[], isNew = false) {
     this.#timer = setInterval(() => {
+      if (isNew && this.servedAt.size === 0 && this.#open.size > 0) return
       const all = ports()
       const asked = this.#ask(all[this.requests++ % all.length]!).finally(() => this.#open.delete(asked))
       this.#open.add(asked)

@@ -65,13 +65,13 @@ export class Turn {
 
   async time(what: Case, command: () => Promise<void>): Promise<void> {
     await untilIdle()
-    const traffic = this.#traffic()
+    const isFirst = what.startsWith('first')
+    const traffic = this.#traffic(isFirst)
     const beganAt = Date.now()
     await command().finally(() => void traffic.end())
     const endedAt = Date.now()
     await traffic.end()
     // Before a first deploy nothing can answer.
-    const isFirst = what.startsWith('first')
     const failed = isFirst ? 0 : traffic.failedAt.length
     const stages = ['three', 'twelve'].includes(what)
       ? await this.side.stages?.(beganAt, endedAt, traffic.servedAt)
@@ -104,9 +104,9 @@ export class Turn {
     await this.side.remove()
   }
 
-  #traffic(): Traffic {
+  #traffic(isNew = false): Traffic {
     const cluster = this.#cluster
-    return new Traffic(() => cluster.alive.map(name => cluster.portOf(name, this.side.port)))
+    return new Traffic(() => cluster.alive.map(name => cluster.portOf(name, this.side.port)), isNew)
   }
 
   #note(sample: Omit<Sample, 'side'>): void {
