@@ -1,30 +1,9 @@
 import { APPS, DOWNLOADS, FLEET, HOST, IMAGE, KEYS, KITS, type Listed, MESH, STORE, V3 } from './listed.ts'
 import { ON_MACHINES } from './table-machines.ts'
-
-/** These take some seconds each, and their code neither deletes data nor opens a port. So `npm test` leaves them to CI. */
-const SLOW: Readonly<Record<string, readonly string[]>> = {
-  'build/bundle/host/apart': ['build/bundle'],
-  'build/cli/host/health': HOST,
-  'build/cluster/host/ssh-keys': ['build/cluster'],
-  'build/deb/host/fallback': ['build/deb'],
-  'build/vm/switch/host/start': HOST,
-  'test/etcd/which-api': V3,
-  'test/fleet/driver': FLEET,
-  'test/fleet/fleetctl': FLEET,
-  'test/fleet/global': FLEET,
-  'test/fleet/templates': FLEET,
-  'test/locksmith/etcd': ['daemons/locksmith'],
-  'test/release/waiting': ['update-engine'],
-  'test/runner/leftovers': ['test/runner'],
-  'test/runner/runner': ['test/runner'],
-  'update-engine/server/agent': ['update-engine'],
-  'update-engine/server/rollout/simulation': ['update-engine'],
-}
+import { SLOW } from './table-slow.ts'
 
 export const LISTED: readonly Listed[] = [
-  ...Object.entries(SLOW).map(
-    ([name, of]): Listed => ({ path: `${name}.test.ts`, needs: 'processes', tier: 'ci', seconds: 8, of }),
-  ),
+  ...SLOW,
   { path: 'test/vm/start.test.ts', needs: 'machine', tier: 'quick', seconds: 120, image: 'quick', of: HOST },
   {
     path: 'build/cluster/killed.test.ts',
@@ -304,6 +283,8 @@ export const LISTED: readonly Listed[] = [
   ),
   { path: 'test/apps/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/pages.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
+  { path: 'test/apps/cut.test.ts', needs: 'processes', tier: 'ci', seconds: 40, of: [...APPS, ...MESH] },
+  { path: 'test/apps/traffic.test.ts', needs: 'processes', tier: 'ci', seconds: 45, of: APPS },
   { path: 'test/apps/ingress.test.ts', needs: 'processes', tier: 'ci', seconds: 50, of: APPS },
   ...Object.entries({
     certificates: 60,
