@@ -12,7 +12,8 @@ import { etcdctl, relayTo, Store } from './copy-lib.ts'
 t.setTimeout(patience(120_000))
 const [ours, original] = await Promise.all([
   Store.ours(t),
-  Store.original(t, ['--quota-backend-bytes=2000000']),
+  // It learns its size only when it commits a batch. A fast copy could end before that.
+  Store.original(t, ['--quota-backend-bytes=2000000', '--backend-batch-limit=1']),
 ])
 const copy = async (from: string, to: string, flags: string) => {
   const { err, status } = await etcdctl(`copy --from ${from} --to ${to} ${flags}`)
