@@ -21,7 +21,7 @@ export const LOST = 0
 
 const COMPOSE = `#!/bin/sh
 case "$*" in *version*) echo 2.26.1 ;; *) echo '{"name":"shop","services":{"web":{"image":"nginx"}}}' ;; esac`
-const PATHS = ['/v1/apps', '/v1/apps/*', '/v1/apps/*/*', '/v1/uploads']
+const PATHS = ['/v1/apps', '/v1/apps/*', '/v1/apps/*/*', '/v1/uploads', '/v1/backups']
 
 function nothingSeen() {
   return {

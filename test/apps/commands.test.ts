@@ -236,7 +236,7 @@ t.test('apps says what is down, and why', async t => {
     web([instance(1, 'passed'), instance(3, 'passed')]),
   ]
   const shop = app('running', { services, home: { id: 'id2', name: 'core-02', isUp: false } })
-  t.strictSame((await fleetctl('apps shop', shop)).out.split('\n'), [
+  t.strictSame((await fleetctl('apps shop', shop, 404)).out.split('\n'), [
     'shop: revision 2, running, 1 of 2 services is down',
     'SERVICE  READY  MACHINES         WHY',
     'db       0/1    -                waits for core-02',
@@ -245,6 +245,10 @@ t.test('apps says what is down, and why', async t => {
     'revisions: 1, 2',
     '',
   ])
+  t.match(
+    (await fleetctl('apps shop', shop, { apps: [{ name: 'shop', last: { at: 0 } }] })).out,
+    /unreachable\nlast backup: 1970-01-01 00:00 UTC\. .*: fleetctl restore shop\n/,
+  )
   const all = await fleetctl('apps', { apps: [shop], unreadable: [{ name: 'x', reason: 'no JSON' }] })
   t.match(all.out, /\nshop +2 +core-02 +running, 1 of 2.*\nx .*no JSON\n$/)
   const odd = app('running', { waiting: '\x9b\u202e\n' })

@@ -1,6 +1,7 @@
 // The line about an app's backups, and their troubles.
 
 import t from 'tap'
+import { moveOf } from '#lib/troubles/apps.ts'
 import { overviewOf } from '../../daemons/fleetctl/dashboard/overview.ts'
 import { appOf, seenOf } from './seen.ts'
 
@@ -26,7 +27,22 @@ t.test('an app with data shows its last backup and test', async t => {
     'a restore of reader has failed its test',
     'bad: Backup just now · restore tested 2 days ago: failed',
   ])
+  const services = { db: 'passed', web: 'files only' }
+  t.match(shown({ last: ago(4), test: { ...test, services } })[1], /: passed, but web files only$/)
   t.equal(shown({})[1], 'good: No backup yet')
   t.equal(shown({ everyMs: 0 })[1], 'good: Backups are off')
   t.equal(shown({ everyMs: 0, last: ago(9) })[1], 'good: Backup 9 min ago, now off · not tested yet')
+})
+
+t.test('a move, a restore and a rollback are called so', async t => {
+  const moves = [
+    { phase: 'preparing', transfer: 'move' },
+    { phase: 'preparing', transfer: 'restore' },
+    { phase: 'rolling', good: 2 },
+    { phase: 'rolling', target: 2 },
+  ]
+  t.strictSame(
+    moves.map(more => moveOf(appOf('reader', more))),
+    ['moving its data', 'restoring its data', 'rolling back to revision 1', 'rolling out revision 2'],
+  )
 })

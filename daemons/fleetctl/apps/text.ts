@@ -18,6 +18,7 @@ import type {
 import { PORT_CLOSED, UNHEALTHY } from '#lib/apps/status/lines.ts'
 import { errorsText, latencyText, uncountedLines, urlsText } from '#lib/apps/traffic/text.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
+import { clockText } from '#lib/text/words.ts'
 import { maintenanceLines } from './maintenance.ts'
 import { lastExitText, memoryText, restartsOf } from './past.ts'
 import { changeLines, historyLines } from './revisions.ts'
@@ -172,8 +173,8 @@ function accessNotes({ name, published = [], services }: AppBody): string[] {
   ]
 }
 
-/** `appLines` shows one app. */
-export function appLines(app: AppBody, now: number): string[] {
+/** `appLines` shows one app. `backupAt` is the time of its last backup, if its home is unreachable. */
+export function appLines(app: AppBody, now: number, backupAt?: number): string[] {
   const { name, target, services, home, revisions, failure } = app
   // Machines of an older release report neither.
   const hasFacts = services.some(one => restartsOf(one) !== undefined)
@@ -195,6 +196,11 @@ export function appLines(app: AppBody, now: number): string[] {
     ...trafficLines([app]),
     ...services.flatMap(one => (one.root === undefined ? [] : `${one.name} ${rootText(one.root)}`)),
     ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is unreachable'}`]),
+    ...(backupAt === undefined
+      ? []
+      : [
+          `last backup: ${clockText(backupAt, now)} UTC. To go on from it, and lose what was written since: fleetctl restore ${name}`,
+        ]),
     ...(revisions.length === 0 ? [] : [`revisions: ${revisions.join(', ')}`]),
     ...historyLines(app),
     ...(failure === undefined

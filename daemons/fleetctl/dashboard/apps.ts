@@ -104,8 +104,10 @@ function serviceRow(app: AppBody, service: ServiceBody): ServiceRow {
 /** `backupText` tells of an app's last backup and last test at the time `now`. */
 export function backupText({ everyMs, last, offsite, test }: BackupRow, now: number): string {
   const made = last === undefined ? 'No backup yet' : `Backup ${agoText(now - last.at)}`
-  const isProved = Object.values(test?.services ?? {}).includes('passed')
-  const result = test?.hasFailed ? 'failed' : isProved ? 'passed' : 'files only'
+  const verdicts = Object.entries(test?.services ?? {})
+  const unproved = verdicts.filter(([, verdict]) => verdict !== 'passed').map(([name]) => name)
+  const passed = unproved.length === 0 ? 'passed' : `passed, but ${unproved.join(', ')} files only`
+  const result = test?.hasFailed ? 'failed' : unproved.length < verdicts.length ? passed : 'files only'
   if (last === undefined) return everyMs === 0 ? 'Backups are off' : made
   return [
     everyMs === 0 ? `${made}, now off` : made,

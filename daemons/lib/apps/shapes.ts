@@ -219,6 +219,8 @@ export interface AppBody {
   touched: string[]
   /** It rises when a restore or a move begins, and again when its data has arrived. */
   generation?: number
+  /** The restore or move that is under way, until its data has arrived. */
+  transfer?: 'restore' | 'move'
   /** The thing that the present phase waits for; `''` for nothing. */
   waiting: string
   /** The work of the present phase that has run for a minute or more. */

@@ -25,8 +25,11 @@ const STATES: Record<InstanceBody['state'], [Level, string]> = {
 }
 /** In the other phases an app is at rest. */
 const MOVES: Partial<Record<Phase, (app: AppBody) => string>> = {
-  preparing: ({ target }) => `preparing revision ${target}`,
-  rolling: ({ target }) => `rolling out revision ${target}`,
+  preparing: ({ target, good, transfer }) => {
+    if (transfer !== undefined) return transfer === 'move' ? 'moving its data' : 'restoring its data'
+    return `${target < good ? 'rolling back to' : 'preparing'} revision ${target}`
+  },
+  rolling: ({ target, good }) => `rolling ${target < good ? 'back to' : 'out'} revision ${target}`,
   watching: ({ target }) => `watching revision ${target}`,
   returning: ({ target }) => `rolling back to revision ${target}`,
   removing: () => 'being removed',

@@ -1,3 +1,4 @@
+import { BACKUPS_PATH, type BackupsBody } from '#lib/apps/backup/shapes.ts'
 import type { AppBody, AppsBody } from '#lib/apps/shapes.ts'
 import { allWithTraffic, withTraffic } from '#lib/apps/traffic/routes.ts'
 import { TRAFFIC_PATH, type TrafficBody } from '#lib/apps/traffic/shapes.ts'
@@ -75,9 +76,16 @@ async function apps(context: Context, appd: Appd): Promise<number> {
     appd.json<TrafficBody>('GET', TRAFFIC_PATH).catch(() => undefined),
   ])
   const body = 'apps' in found ? allWithTraffic(found, traffic) : withTraffic(found, traffic)
-  const lines = 'apps' in body ? appsLines(body) : appLines(body, Date.now())
+  const lines = 'apps' in body ? appsLines(body) : appLines(body, Date.now(), await backupOfLost(appd, body))
   io.out(flags.on('json') ? jsonText(body) : linesText(lines))
   return 0
+}
+
+/** `backupOfLost` returns the time of the last backup of an app that waits for its home. An older appd has no backups. */
+async function backupOfLost(appd: Appd, { name, home, transfer }: AppBody): Promise<number | undefined> {
+  if (home?.isUp !== false || transfer !== undefined) return undefined
+  const backups = await appd.json<BackupsBody>('GET', BACKUPS_PATH).catch(() => undefined)
+  return backups?.apps.find(row => row.name === name)?.last?.at
 }
 
 async function undeploy(context: Context, appd: Appd): Promise<number> {

@@ -62,6 +62,7 @@ export function statusOf(
     ...(history.length > 0 && { history }),
     touched,
     ...(generation !== undefined && { generation }),
+    ...(app.head.transfer && { transfer: app.head.transfer.kind }),
     ...(made.length > 0 && { data: made }),
     waiting: withWork(waitingFor(app, view), work),
     ...(work.length > 0 && { work }),
