@@ -37,6 +37,8 @@ function nothingSeen() {
 /** `Script` is the machine `id1`. It reaches `id3`, and `id2` is away. */
 export class Script {
   readonly folder: string
+  /** The error of `/v1/traffic`, which is asked beside other questions, and so takes none of the list's answers. */
+  trafficStatus = 404
   readonly #events = new EventEmitter()
   #answers: Answer[] = []
   #seen = nothingSeen()
@@ -58,6 +60,8 @@ export class Script {
     const scripted = ['GET', 'POST', 'DELETE'].flatMap(method =>
       PATHS.map(path => ({ method, path, answer: (exchange: Exchange) => script.#answer(exchange) })),
     )
+    const refuse = () => Promise.reject(new Refusal(script.trafficStatus, `error ${script.trafficStatus}`))
+    scripted.push({ method: 'GET', path: '/v1/traffic', answer: refuse })
     const [here, there] = ['id1', 'id3'].map(
       id => new ApiServer([journalRoute(id, peerOf, script.#journalOf(id)), ...scripted], () => {}),
     )

@@ -328,3 +328,17 @@ t.test('a broken export leaves the earlier one', async t => {
   const { status } = await fleetctl(['export', 'shop', file], {})
   t.strictSame([status, await readFile(file, 'utf8')], [1, 'earlier'])
 })
+
+t.test('apps shows what it can, and says what it cannot read unless appd is older', async t => {
+  const shop = app('running', { home: { id: 'id2', name: 'core-02', isUp: false } })
+  const older = await fleetctl('apps shop', shop, 404)
+  t.strictSame([older.status, older.err], [0, ''])
+  script.trafficStatus = 500
+  t.teardown(() => Object.assign(script, { trafficStatus: 404 }))
+  const { status, out, err } = await fleetctl('apps shop', shop, 503)
+  t.strictSame(
+    [status, out, err],
+    [0, older.out, "cannot read the routes' requests: error 500\ncannot read the backups: error 503\n"],
+  )
+  t.equal((await fleetctl('apps', 503)).err, 'error 503\n')
+})

@@ -9,6 +9,7 @@ import { listen } from '#lib/http/host/listen.ts'
 import { open } from '../../daemons/apps/api/host/call.ts'
 import { machineRoutes } from '../../daemons/apps/api/host/machine.ts'
 import { ApiServer } from '../../daemons/apps/api/host/server.ts'
+import { StatusError } from '../../daemons/fleetctl/dashboard/host/link.ts'
 import { runDashboard } from '../../daemons/fleetctl/dashboard/host/run.ts'
 import { Dashboard, STREAMS_MAX } from '../../daemons/fleetctl/dashboard/host/server.ts'
 import { Watch } from '../../daemons/fleetctl/dashboard/host/watch.ts'
@@ -211,4 +212,31 @@ t.test('the command asks for a port on loopback only', async t => {
     calls().map(({ args }) => args[0]),
     [{ host: '127.0.0.1', port: 8123 }],
   )
+})
+
+t.test('an answer that fails gets a note, unless appd is older', async t => {
+  const [watch, ending] = [new Watch(seenOf(1)), new AbortController()]
+  const { machines, apps, listing } = watch.seen
+  const answers = { '/v1/apps': apps, '/v1/machines': listing }
+  const link = {
+    signal: ending.signal,
+    close() {},
+    fleet: {
+      machines: async () => machines,
+      units: async () => [],
+      states: async () => [],
+      events: async () => {},
+    },
+    askAppd: async path =>
+      answers[path] ?? Promise.reject(new StatusError(path === '/v1/traffic' ? 500 : 404, '')),
+  }
+  const noted = Promise.withResolvers()
+  watch.isShown = true
+  watch.onChange = () => watch.seen.unread && noted.resolve()
+  const running = watch.run(link, async () => link, ending.signal)
+  await noted.promise
+  ending.abort()
+  await running
+  t.equal(overviewOf(watch.seen, NOW).note, "Cannot read the routes' requests (status 500).")
+  t.strictSame(watch.seen.apps, apps)
 })

@@ -27,6 +27,8 @@ export function overviewOf(seen: Seen, now: number): Overview {
   const needsAppd = seen.units.some(({ name }) => name === APPS_UNIT)
   // Old troubles may be over, and must not look like news.
   const troubles: Trouble[] = away ? [{ level: 'bad', ...away }] : troublesOf(seen, now)
+  // An appd that is away as a whole is said once.
+  const unread = away || appdAway ? [] : [...(seen.unread ?? [])]
   return {
     place,
     verdict: verdictOf(seen, troubles, units, update),
@@ -37,6 +39,9 @@ export function overviewOf(seen: Seen, now: number): Overview {
     machines: machines.map(({ row }) => row),
     ...(update && { update }),
     ...(fixes && { fixes }),
+    ...(unread.length > 0 && {
+      note: unread.map(([what, why]) => `Cannot read ${what} (${why}).`).join(' '),
+    }),
     ...(appdAway && !needsAppd && { note: `${ONLY_FLEET} (${appdAway.why}).` }),
   }
 }

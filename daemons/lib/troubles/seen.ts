@@ -32,6 +32,8 @@ export interface Seen {
   listing?: MachinesBody | undefined
   /** Absent for an appd of an older release. */
   health?: HealthBody | undefined
+  /** By what the page has to do without, why appd has failed to tell it. */
+  unread?: Map<string, string>
   facts: Map<string, { facts?: MachineFacts | undefined; away?: Away | undefined }>
 }
 

@@ -4,10 +4,10 @@ import { allWithTraffic, withTraffic } from '#lib/apps/traffic/routes.ts'
 import { TRAFFIC_PATH, type TrafficBody } from '#lib/apps/traffic/shapes.ts'
 import type { Context } from '../../command.ts'
 import { mayProceed } from '../../consent.ts'
-import { Failure } from '../../io.ts'
+import { Failure, type Io } from '../../io.ts'
 import { revisionLines, undeployLines } from '../revisions.ts'
 import { appLines, appsLines, jsonText, linesText } from '../text.ts'
-import { Appd, appPath } from './appd.ts'
+import { Appd, appPath, isUnknownPath } from './appd.ts'
 import { control } from './control.ts'
 import { drain, undrain } from './drain.ts'
 import { exec, runOnce } from './exec.ts'
@@ -70,21 +70,37 @@ async function apps(context: Context, appd: Appd): Promise<number> {
     )
     return 0
   }
-  const [found, traffic] = await Promise.all([
-    name === undefined ? appd.json<AppsBody>('GET', '/v1/apps') : existing(appd, name),
-    // An older appd lacks the route, and any other failure is also that of the first question.
-    appd.json<TrafficBody>('GET', TRAFFIC_PATH).catch(() => undefined),
-  ])
+  const asked = appd.json<TrafficBody>('GET', TRAFFIC_PATH)
+  // If the apps cannot be read either, that is the one error to tell.
+  asked.catch(() => {})
+  const found = await (name === undefined ? appd.json<AppsBody>('GET', '/v1/apps') : existing(appd, name))
+  const traffic = await optional("the routes' requests", asked, io)
   const body = 'apps' in found ? allWithTraffic(found, traffic) : withTraffic(found, traffic)
-  const lines = 'apps' in body ? appsLines(body) : appLines(body, Date.now(), await backupOfLost(appd, body))
+  const lines =
+    'apps' in body ? appsLines(body) : appLines(body, Date.now(), await backupOfLost(appd, body, io))
   io.out(flags.on('json') ? jsonText(body) : linesText(lines))
   return 0
 }
 
-/** `backupOfLost` returns the time of the last backup of an app that waits for its home. An older appd has no backups. */
-async function backupOfLost(appd: Appd, { name, home, transfer }: AppBody): Promise<number | undefined> {
+/** `optional` returns an answer that a command can do without. A failure gets a line, unless an older appd lacks the route. */
+async function optional<T>(what: string, answer: Promise<T>, io: Io): Promise<T | undefined> {
+  try {
+    return await answer
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error
+    if (!isUnknownPath(error)) io.err(linesText([`cannot read ${what}: ${error.message}`]))
+    return undefined
+  }
+}
+
+/** `backupOfLost` returns the time of the last backup of an app that waits for its home. */
+async function backupOfLost(
+  appd: Appd,
+  { name, home, transfer }: AppBody,
+  io: Io,
+): Promise<number | undefined> {
   if (home?.isUp !== false || transfer !== undefined) return undefined
-  const backups = await appd.json<BackupsBody>('GET', BACKUPS_PATH).catch(() => undefined)
+  const backups = await optional('the backups', appd.json<BackupsBody>('GET', BACKUPS_PATH), io)
   return backups?.apps.find(row => row.name === name)?.last?.at
 }
 
@@ -109,10 +125,10 @@ async function undeploy(context: Context, appd: Appd): Promise<number> {
     throw new Failure(`${name} has changed since the plan; run the command again to see the new one`)
   const send = () => appd.json<AppBody>('DELETE', appPath(name) + (deletes ? '?data=delete' : ''))
   const status = await follow(appd, await begin(name, send, context.io), context)
-  const { backups } = deletes
-    ? await appd.json<AppsBody>('GET', '/v1/apps').catch(() => ({ backups: undefined }))
-    : {}
-  if (backups?.apps.some(row => row.name === name && row.last !== undefined))
+  const rest = deletes
+    ? await optional('the backups', appd.json<AppsBody>('GET', '/v1/apps'), context.io)
+    : undefined
+  if (rest?.backups?.apps.some(row => row.name === name && row.last !== undefined))
     context.io.out(linesText([`note: its backups stay; fleetctl backups ${name} --delete deletes them`]))
   return status
 }

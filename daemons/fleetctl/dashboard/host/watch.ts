@@ -183,18 +183,30 @@ export class Watch {
 
   async #readHealth(link: Link): Promise<void> {
     this.#healthAskedAt = Number.POSITIVE_INFINITY
-    // `#readApps` reports an appd that is away.
-    this.seen.health = await link.askAppd<HealthBody>('/v1/health').catch(() => undefined)
+    this.seen.health = await this.#readOptional<HealthBody>(link, '/v1/health', "the cluster's health")
     this.#healthAskedAt = clock.now()
     this.onChange()
   }
 
   async #readTraffic(link: Link): Promise<void> {
     this.#trafficAskedAt = Number.POSITIVE_INFINITY
-    this.#traffic = await link.askAppd<TrafficBody>(TRAFFIC_PATH).catch(() => undefined)
+    this.#traffic = await this.#readOptional<TrafficBody>(link, TRAFFIC_PATH, "the routes' requests")
     this.#trafficAskedAt = clock.now()
     this.seen.apps &&= allWithTraffic(this.seen.apps, this.#traffic)
     this.onChange()
+  }
+
+  /** Returns an answer that the page can do without. A failure gets a note, unless an older appd lacks the route. */
+  async #readOptional<T>(link: Link, path: string, what: string): Promise<T | undefined> {
+    const { seen } = this
+    try {
+      const answer = await link.askAppd<T>(path).catch(unlessOlder)
+      seen.unread?.delete(what)
+      return answer
+    } catch (error) {
+      if (!link.signal.aborted) seen.unread = (seen.unread ?? new Map()).set(what, reasonOf(error))
+      return undefined
+    }
   }
 
   async #readFacts(link: Link, id: string): Promise<void> {
@@ -225,7 +237,7 @@ export class Watch {
   }
 }
 
-/** An appd of an older release has no routes about machines. */
+/** An appd of an older release has no routes about machines, health or traffic. */
 function unlessOlder(error: unknown): undefined {
   if (error instanceof StatusError && error.status === NOT_FOUND) return undefined
   throw error
