@@ -185,6 +185,20 @@ t.test('each error of the proxy has a line with its cause', async t => {
   )
 })
 
+t.test(
+  'a visitor who leaves a port before an instance has it is not taken for a fault of the instance',
+  async t => {
+    const lines = await linesOf(1, async () => {
+      const socket = connect(published, HOST)
+      await once(socket, 'connect')
+      // The proxy has taken the connection above by the time it answers this request.
+      await get('http://shop.test/')
+      socket.end()
+    })
+    t.strictSame(lines, [`down.db port ${published}: the visitor left (${HOST})`])
+  },
+)
+
 t.test("a visitor's text stays on its line, and cannot pose as an app or push the cause out", async t => {
   const lines = await linesOf(2, async () => {
     await raw('GET /%0a HTTP/1.1\r\nHost: a\x9b2j\xff\r\nConnection: close\r\n\r\n')
