@@ -33,10 +33,11 @@ export async function applicationRegistry(
   tools: Tools,
   context: Context,
   arch: Arch = OWN_ARCH,
+  applications: readonly Application[] = APPLICATIONS,
 ): Promise<string> {
   const lock = await readLock(context.root, { arch })
   const busybox = (await busyboxOf(arch, tools, context)).bytes
-  const recipes = APPLICATIONS.map(one => [one, `${one.unused}`, packagesOf(lock, one.group)])
+  const recipes = applications.map(one => [one, `${one.unused}`, packagesOf(lock, one.group)])
   const key = createHash('sha256')
     .update(JSON.stringify([FORMAT, recipes, BASE_FILES, `${UNUSED}`]))
     .update(busybox)
@@ -46,7 +47,7 @@ export async function applicationRegistry(
     const images: Record<string, RegistryImage> = {
       'library/busybox:*': await busyboxImage(busybox, applets, EPOCH, arch),
     }
-    for (const one of APPLICATIONS) {
+    for (const one of applications) {
       const files = [...base, ...(await packageFiles(one, lock, context)), ...one.files]
       images[`${one.repository}:*`] = await imageOf(files, one.settings, one.repository, EPOCH, arch)
     }
