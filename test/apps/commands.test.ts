@@ -342,3 +342,10 @@ t.test('apps shows what it can, and says what it cannot read unless appd is olde
   )
   t.equal((await fleetctl('apps', 503)).err, 'error 503\n')
 })
+
+t.test("a deploy shows the home's bytes, each line once", async t => {
+  const quiet = app('preparing')
+  const [a, b] = ['db:1: 2.0 MB', 'db:1: 7.5 MB'].map(line => ({ ...quiet, pulls: [line] }))
+  const { out } = await rolling(quiet, a!, quiet, a!, quiet, b!, app('running'))
+  t.equal(out, `${PLANNED}  db:1: 2.0 MB\n  db:1: 7.5 MB\nshop runs revision 2\n`)
+})

@@ -134,6 +134,7 @@ export const LISTED: readonly Listed[] = [
   },
   { path: 'test/server/', needs: 'processes', tier: 'quick', seconds: 15, of: ['update-engine'] },
   { path: 'test/mesh/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 25, of: MESH },
+  { path: 'test/mesh/cutter.test.ts', needs: 'processes', tier: 'quick', seconds: 1, of: MESH },
   { path: 'test/mesh/network.test.ts', needs: 'processes', tier: 'quick', seconds: 8, of: MESH },
   ...[
     'commands',
@@ -285,6 +286,8 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/pages.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
   { path: 'test/apps/cut.test.ts', needs: 'processes', tier: 'ci', seconds: 40, of: [...APPS, ...MESH] },
   { path: 'test/apps/traffic.test.ts', needs: 'processes', tier: 'ci', seconds: 45, of: APPS },
+  { path: 'test/apps/pulls.test.ts', needs: 'processes', tier: 'long', seconds: 30, of: APPS },
+  { path: 'test/apps/pulls-stall.test.ts', needs: 'processes', tier: 'long', seconds: 110, of: APPS },
   { path: 'test/apps/ingress.test.ts', needs: 'processes', tier: 'ci', seconds: 50, of: APPS },
   ...Object.entries({
     certificates: 60,

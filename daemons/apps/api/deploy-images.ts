@@ -13,8 +13,10 @@ import { ImageUnavailable, PULLS_MAX, PullFailed } from '../docker/image.ts'
 import type { PulledFacts } from '../docker/marks.ts'
 
 export interface ImageSources {
-  /** Pulls an image, and returns its facts. */
-  pull(name: string, arch?: Arch): Promise<ImageFacts>
+  /** Pulls an image, on that machine if it can, and returns its facts. */
+  pull(name: string, arch?: Arch, machineId?: string): Promise<ImageFacts>
+  /** Names the machine that is to pull the image of these services. */
+  pullerOf?(services: readonly string[]): string | undefined
   /** Keeps an image that this machine has until the plan is deployed. */
   keep?(reference: string): Promise<void>
   /** In milliseconds since 1970. Without it, no digest is too old. */
@@ -116,7 +118,7 @@ async function outcomeOf(
   image: ProjectImage,
   runs: PulledFacts | undefined,
   resolvesAgain: boolean,
-  { pull, now, guess }: ImageSources,
+  { pull, pullerOf, now, guess }: ImageSources,
 ): Promise<Outcome> {
   const isBuilt = image.builders.length > 0
   const want = (refusal: string, reason?: string): Outcome => ({
@@ -142,7 +144,7 @@ async function outcomeOf(
   }
   if (guess) return { kind: 'guessed', images: guess(image, 'pull') }
   try {
-    return { kind: 'known', facts: await pull(image.name) }
+    return { kind: 'known', facts: await pull(image.name, undefined, pullerOf?.(image.services)) }
   } catch (error) {
     const refusal = describeFailure(error)
     if (refusal === undefined) throw error

@@ -3,7 +3,7 @@ import type { Head } from '#lib/apps/head.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
-import { type Cluster, outline, type Plan, planOf, runningOf } from '#lib/apps/plan/plan.ts'
+import { type Cluster, outline, type Plan, planOf, pullerFor, runningOf } from '#lib/apps/plan/plan.ts'
 import { applyTags } from '#lib/apps/plan/tags.ts'
 import type { Project } from '#lib/apps/project.ts'
 import { type ImageFacts, keyOf, type Revision } from '#lib/apps/revision.ts'
@@ -96,7 +96,11 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   const running = runningOf(before.app)
   // An app that changes its architecture keeps none of its images.
   const kept = (running?.arch ?? DEFAULT_ARCH) === arch ? running : undefined
-  const sources = { ...planning, pull: (name: string) => planning.pull(name, arch) }
+  const sources: ImageSources = {
+    ...planning,
+    pull: (name, _, machineId) => planning.pull(name, arch, machineId),
+    pullerOf: services => pullerFor(request, before, services),
+  }
   const { project, fileNames, reminders: tags } = applyTags(request.project, request.choices.tags, running)
   const refused = await refusedAnyway(request, { ...before, proxies }, { project, kept }, planning)
   if (refused !== undefined) return refused

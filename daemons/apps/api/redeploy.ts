@@ -2,6 +2,7 @@
 
 import { normalName, registryOf } from '#lib/apps/images/reference.ts'
 import { isAppName } from '#lib/apps/names.ts'
+import { pullerOf } from '#lib/apps/plan/pullers.ts'
 import { chooseImages, type ImageChoice, planRedeploy } from '#lib/apps/plan/redeploy.ts'
 import { checkTags } from '#lib/apps/plan/tags.ts'
 import type { RedeployAnswer, RedeployBody, RedeployPlan } from '#lib/apps/redeploy.ts'
@@ -10,7 +11,8 @@ import type { AppState } from '#lib/apps/rollout/view.ts'
 import { isMapping, own } from '#lib/apps/translate/field.ts'
 import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
-import { ImageUnavailable } from '../docker/image.ts'
+import { inParallel } from '#lib/parallel.ts'
+import { ImageUnavailable, PULLS_MAX } from '../docker/image.ts'
 import { HeadChanged } from '../store/store.ts'
 import { beginRollout, isFacts, type Planning } from './deploy.ts'
 import { failureOf, Refusal } from './refusal.ts'
@@ -83,12 +85,13 @@ async function attempt(name: string, request: RedeployBody, planning: Planning):
 }
 
 async function findImages(
-  { running, names }: ImageChoice,
+  { app, running, names }: ImageChoice,
   { planned, stopsAfter, isRestricted }: RedeployBody,
-  { pull }: Planning,
+  { pull, look }: Planning,
 ): Promise<Found> {
   const found: Found = { images: {}, refusals: [] }
-  for (const name of new Set(names.values())) {
+  const view = await look()
+  const find = async (name: string): Promise<void> => {
     const { name: service, image } = running.services.find(one => names.get(one.name) === name)!
     const runs = image.isSent || normalName(image.name) !== normalName(name) ? undefined : image.facts
     const given = own(planned?.images, name)
@@ -99,8 +102,10 @@ async function findImages(
     // Another tag of an image mostly has the same volumes and health check.
     const guess =
       stopsAfter === 'dry-run' ? (runs ?? { ...image.facts!, reference: name, orlopLabels: [] }) : undefined
+    const users = [...names.keys()].filter(one => names.get(one) === name)
     try {
-      found.images[name] = known ?? guess ?? (await pull(name, running.arch ?? DEFAULT_ARCH))
+      const puller = pullerOf(running, users, app.head.home, view)
+      found.images[name] = known ?? guess ?? (await pull(name, running.arch ?? DEFAULT_ARCH, puller))
     } catch (error) {
       if (describeFailure(error) === undefined || failureOf(error)?.code === 503) throw error
       // The usual advice names the user of the cluster's login, and a job's log may be public.
@@ -111,6 +116,9 @@ async function findImages(
       found.refusals.push(`${service}: ${why}`)
     }
   }
+  await inParallel([...new Set(names.values())], find, PULLS_MAX)
+  // The pulls end in any order.
+  found.refusals.sort()
   return found
 }
 

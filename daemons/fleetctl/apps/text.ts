@@ -188,6 +188,7 @@ export function appLines(app: AppBody, now: number, backupAt?: number): string[]
   ])
   return [
     `${name}: ${target === 0 ? '' : `revision ${target}, `}${stateOf(app)}`,
+    ...(app.pulls ?? []).map(line => `  ${line}`),
     ...(rows.length === 0
       ? []
       : columns([['SERVICE', 'READY', 'MACHINES', ...facts('RESTARTS', 'MEMORY'), 'WHY'], ...rows])),

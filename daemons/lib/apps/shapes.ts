@@ -225,6 +225,8 @@ export interface AppBody {
   waiting: string
   /** The work of the present phase that has run for a minute or more. */
   work?: WorkBody[]
+  /** In `preparing`, a line for each image that the home gets. Only for a caller that does not wait. */
+  pulls?: string[]
   home?: Home & { isUp: boolean }
   /** The volumes and paths of its data on the home. An older appd leaves it out. */
   data?: string[]

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { publishedOf } from '#lib/apps/access/published.ts'
 import type { Firewalls } from '#lib/apps/access/reach.ts'
-import type { Head, Home } from '#lib/apps/head.ts'
+import type { Head } from '#lib/apps/head.ts'
 import { FACTS_MS_MAX } from '#lib/apps/machines.ts'
 import { lastMounts } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
@@ -41,6 +41,7 @@ import type { Exchange } from './exchange.ts'
 import type { FirewallWatch } from './firewalls.ts'
 import { fixesWarning, readReport } from './fixes.ts'
 import { pullFor, pullRoute } from './foreign.ts'
+import { holdersOf } from './holders.ts'
 import type { Courier } from './images.ts'
 import { machineVersions, unlockedMachines } from './machine.ts'
 import { proxiesOf } from './proxies.ts'
@@ -50,9 +51,9 @@ import type { Sites } from './sites.ts'
 /** The leader rewrites the head at each step, so a user's change may need several tries. */
 const TRIES_MAX = 20
 const LOOK_MS = 250
+/** No event tells of a home's pulls, so a client that follows `preparing` gets its turn to ask this often. */
+const PREPARING_WAIT_MS = 5_000
 const LISTING_MS_MAX = 20_000
-/** The question may have to start the other machine's appd. */
-const LEDGER_MS_MAX = 90_000
 /** The dashboard lists the apps at each change, and a deploy asks at each step. */
 const FIREWALLS_AGE_MS_MAX = 10_000
 
@@ -141,7 +142,7 @@ function planningOf(parts: Parts) {
     store,
     apps: () => allApps(store),
     look: () => fleet.look(),
-    pull: (name, arch = OWN_ARCH) => pullFor({ app, name, arch }, parts, progress, signal),
+    pull: (name, arch = OWN_ARCH, puller) => pullFor({ app, name, arch, puller }, parts, progress, signal),
     keep: reference => images.keepForPlan(app, reference),
     now: () => Date.now(),
     secure: reference => courier.secure(reference, progress),
@@ -209,27 +210,6 @@ async function firewallsFor(
   return hasPorts ? await firewalls?.look(ageMsMax) : undefined
 }
 
-/** A machine that is up and does not answer may have the data, so the plan stops. */
-async function holdersOf({ fleet, sites }: Parts, app: string): Promise<string[]> {
-  const ask = async ({ id, name }: Home): Promise<string[]> => {
-    try {
-      const peer = { ...sites.peer(id), signal: AbortSignal.timeout(LEDGER_MS_MAX) }
-      const { hasData } = (await json(await open(peer, 'GET', `/v1/site/${app}/ledger`))) as {
-        hasData: boolean
-      }
-      return hasData ? [name] : []
-    } catch (error) {
-      // An older release lacks the route.
-      if (error instanceof Refusal && error.status === 404) return []
-      throw new UserError(
-        `cannot tell whether ${name} has data of ${app}: ${(error as Error).message}`,
-        'deploy again, or add --home MACHINE',
-      )
-    }
-  }
-  return (await Promise.all((await fleet.look()).machines.values().map(ask))).flat().sort()
-}
-
 async function existing({ store }: Parts, name: string): Promise<AppState> {
   const app = isAppName(name) ? await store.read(name) : undefined
   if (app === undefined) throw new Refusal(404, 'there is no such app', 'fleetctl apps lists them')
@@ -259,7 +239,7 @@ export async function listing(parts: Parts): Promise<AppsBody> {
   }
 }
 
-/** `show` reads journals only for a caller that does not wait. They are not part of the tag. */
+/** `show` reads journals and pulls only for a caller that does not wait. They are not part of the tag. */
 async function show(parts: Parts, name: string, { query, signal }: Exchange): Promise<AppBody> {
   const { store, fleet, sites, ingress } = parts
   const [app, after] = [await existing(parts, name), query.get('after')]
@@ -278,7 +258,9 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
     const lines = new Map<string, string>()
     for (const [unit, last] of asked) lines.set(unit, (await last)[0] ?? '')
     const described = describe(parts, app, view, unit => lines.get(unit) ?? '')
-    return { ...described, contents: contentsOf(app), tag: status.tag }
+    const home = app.head.phase === 'preparing' ? (app.head.newHome ?? app.head.home) : undefined
+    const pulls = home === undefined ? [] : await sites.pulls(name, home.id)
+    return { ...described, ...(pulls.length > 0 && { pulls }), contents: contentsOf(app), tag: status.tag }
   }
   if (status.tag !== after) return status
   const changed = Promise.withResolvers<void>()
@@ -287,7 +269,7 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
     if (now === undefined || seen === undefined || describe(parts, now, seen).tag !== after) changed.resolve()
   }
   const subscriptions = [store.onChange(look), fleet.onChange(look), ingress.onChange(look)]
-  const timer = setTimeout(changed.resolve, WAIT_MS_MAX)
+  const timer = setTimeout(changed.resolve, status.phase === 'preparing' ? PREPARING_WAIT_MS : WAIT_MS_MAX)
   signal.addEventListener('abort', () => changed.resolve())
   // The head may have changed while fleet was asked.
   if (store.apps() !== undefined) look()

@@ -1,39 +1,63 @@
-// Docker keeps one platform of an image under its digest, so a plan pulls on a machine of the app's architecture.
+// A plan's pull on another machine: the one that will run the image, or one of the app's architecture.
 
 import type { ImageFacts } from '#lib/apps/revision.ts'
 import { type Arch, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { archOfMachine } from '#lib/fleet/architecture.ts'
 import type { Images } from '../../docker/host/images.ts'
-import { ImageUnavailable, PullFailed } from '../../docker/image.ts'
+import { ImageUnavailable, PullFailed, PullStalled } from '../../docker/image.ts'
 import type { FleetView } from '../../world.ts'
 import { Refusal } from '../refusal.ts'
 import { call, type Peer } from './call.ts'
 import type { Route } from './server.ts'
 
 interface Parts {
+  machineId?: string
   images: Pick<Images, 'facts'>
   fleet: { look(): Promise<FleetView> }
   sites: { peer(machineId: string): Peer }
 }
 
-/** A plan treats the two failures of a pull differently, so they travel as results. */
-type Answer = { facts: ImageFacts } | { isUnavailable: boolean; message: string; hint?: string | undefined }
+interface Wanted {
+  app: string
+  name: string
+  arch: Arch
+  /** The ID of the machine that will likely run the image. */
+  puller?: string | undefined
+}
+
+/** A plan treats the failures of a pull differently, so they travel as results. */
+type Answer =
+  | { facts: ImageFacts }
+  | { isUnavailable: boolean; isStalled?: boolean; message: string; hint?: string | undefined }
 
 /** `pullFor` looks an image up for an app's plan. @throws as `Images.facts`, and SiteAway */
 export async function pullFor(
-  { app, name, arch }: { app: string; name: string; arch: Arch },
-  { images, fleet, sites }: Parts,
+  { app, name, arch, puller }: Wanted,
+  { machineId, images, fleet, sites }: Parts,
   progress: (line: string) => void,
   signal: AbortSignal,
 ): Promise<ImageFacts> {
+  const pullOn = async (id: string): Promise<ImageFacts> => {
+    const peer = { ...sites.peer(id), signal }
+    const tell = (line: string): void => progress(`${line} (on ${peer.name})`)
+    const answer = await call<Answer>(peer, `/v1/site/${app}/pull`, { name }, tell)
+    if ('facts' in answer) return answer.facts
+    if (answer.isStalled) throw new PullStalled(`${peer.name} ${answer.message}`, answer.hint)
+    throw new (answer.isUnavailable ? ImageUnavailable : PullFailed)(answer.message, answer.hint)
+  }
+  if (puller !== undefined && puller !== machineId)
+    try {
+      return await pullOn(puller)
+    } catch (error) {
+      // A second stall would double the wait. Else that machine may be older, away, or without root's login.
+      if (error instanceof PullStalled || signal.aborted) throw error
+    }
   if (arch === OWN_ARCH) return await images.facts(name, progress, signal, app)
+  // Docker keeps one platform of an image under its digest, so this machine cannot pull for another.
   const machine = (await fleet.look()).machines.values().find(one => archOfMachine(one) === arch)
   if (machine === undefined) throw new UserError(`no ${arch} machine is up to pull ${name}`)
-  const peer = { ...sites.peer(machine.id), signal }
-  const answer = await call<Answer>(peer, `/v1/site/${app}/pull`, { name }, progress)
-  if ('facts' in answer) return answer.facts
-  throw new (answer.isUnavailable ? ImageUnavailable : PullFailed)(answer.message, answer.hint)
+  return await pullOn(machine.id)
 }
 
 /** `pullRoute` serves `pullFor` of other machines. */
@@ -51,6 +75,7 @@ export function pullRoute({ images }: Pick<Parts, 'images'>): Route {
           if (!(error instanceof PullFailed)) throw error
           return {
             isUnavailable: error instanceof ImageUnavailable,
+            ...(error instanceof PullStalled && { isStalled: true }),
             message: error.message,
             hint: error.hint,
           }

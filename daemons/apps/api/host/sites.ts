@@ -16,6 +16,7 @@ import { away, call, open, type Peer } from './call.ts'
 import type { Route } from './server.ts'
 
 const LINES_MS_MAX = 20_000
+const PULLS_MS_MAX = 5_000
 /** Some of a unit's lines are left out, so more are read than are wanted. */
 const LINES_READ = 60
 
@@ -103,6 +104,17 @@ export class Sites {
     }
   }
 
+  /** Says how far a machine's pulls for an app have come. One that is older or away tells nothing, and the app is still shown. */
+  async pulls(app: string, machineId: string): Promise<string[]> {
+    try {
+      const peer = { ...this.peer(machineId), signal: AbortSignal.timeout(PULLS_MS_MAX) }
+      return await call<string[]>(peer, `/v1/site/${app}/pulls`, {})
+    } catch (error) {
+      if (error instanceof SiteAway || (error instanceof Refusal && error.status === 404)) return []
+      throw error
+    }
+  }
+
   async lastLines(unit: string, machineId: string, count: number): Promise<string[]> {
     const peer = { ...this.peer(machineId), signal: AbortSignal.timeout(LINES_MS_MAX) }
     return (await call<string[]>(peer, `/v1/units/${encodeURIComponent(unit)}/lines`, {})).slice(-count)
@@ -159,6 +171,7 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
       )
       return await units.fetchImages(revisions.get(number)!, services)
     }),
+    work('pulls', async app => units.pullLines(app)),
     work('make', async (app, { number, made, seed }) =>
       data.makeData(await revisionOf(app, number), made, seed),
     ),

@@ -7,7 +7,7 @@ import { OWN_ARCH } from '#lib/architecture.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
-import { checkReference, PullFailed, pinned } from '../image.ts'
+import { checkReference, PullFailed, PullStalled, pinned } from '../image.ts'
 import type { PulledFacts } from '../marks.ts'
 import type { Docker } from './docker.ts'
 import { pullImage } from './pull.ts'
@@ -16,6 +16,11 @@ import type { PulledImages } from './pulled.ts'
 /** A unit restarts after 3 s, and registries limit the rate of pulls. The pause doubles with each failure. */
 const BACKOFF_MS_MIN = 10_000
 const BACKOFF_MS_MAX = 5 * 60_000
+/**
+ * For this long after a stall, a unit's start fails at once with the same words. A roll-out gives up at the third end
+ * of a unit, and so costs one stall instead of three.
+ */
+const STALL_KEPT_MS = 30_000
 /** Beyond this many images whose pull has failed, the oldest is forgotten. */
 const BACKOFFS_MAX = 1_000
 
@@ -40,6 +45,7 @@ interface Backoff {
   reason: string
   pauseMs: number
   until: number
+  stall?: { error: PullStalled; until: number }
   /** Aborts when the reason for the pause may be gone. */
   lifted: AbortController
 }
@@ -85,6 +91,8 @@ export class Images {
   /** Pulls the image unless Docker has it, so that a restart needs no registry. After a failure it first waits. */
   async fetch(reference: string, progress: Progress, signal?: AbortSignal): Promise<void> {
     if (await this.has(reference)) return
+    const { stall } = this.#backoffs.get(normalName(reference)) ?? {}
+    if (stall !== undefined && this.#clock.now() < stall.until) throw stall.error
     if (this.isBackingOff(reference)) {
       const { reason, until, lifted } = this.#backoffs.get(normalName(reference))!
       const ms = until - this.#clock.now()
@@ -161,17 +169,19 @@ export class Images {
     void digest
       .then(
         () => this.#lift(key),
-        error => error instanceof PullFailed && this.#backOff(key, describeFailure(error)!),
+        error => error instanceof PullFailed && this.#backOff(key, error),
       )
       .finally(() => this.#pulls.delete(key))
     return pull
   }
 
-  #backOff(key: string, reason: string): void {
+  #backOff(key: string, error: PullFailed): void {
     const last = this.#backoffs.get(key)
     const pauseMs = last === undefined ? BACKOFF_MS_MIN : Math.min(2 * last.pauseMs, BACKOFF_MS_MAX)
     const lifted = last?.lifted ?? new AbortController()
-    this.#backoffs.set(key, { reason, pauseMs, until: this.#clock.now() + pauseMs, lifted })
+    const [reason, now] = [describeFailure(error)!, this.#clock.now()]
+    const stall = error instanceof PullStalled && { stall: { error, until: now + STALL_KEPT_MS } }
+    this.#backoffs.set(key, { reason, pauseMs, until: now + pauseMs, lifted, ...stall })
     if (this.#backoffs.size > BACKOFFS_MAX) this.#lift(this.#backoffs.keys().next().value!)
   }
 

@@ -62,6 +62,8 @@ export class Units {
   readonly #creations = new KeyedTurns()
   /** Changes of /run/apps and of networks take turns. */
   readonly #turns = new Turns()
+  /** What `fetchImages` waits for, each with its last line of progress. */
+  readonly #fetches = new Set<{ app: string; line?: string }>()
 
   constructor(options: UnitsOptions) {
     this.#options = options
@@ -187,10 +189,25 @@ export class Units {
     }
   }
 
-  async fetchImages({ services }: Revision, names: readonly string[]): Promise<void> {
+  async fetchImages({ app, services }: Revision, names: readonly string[]): Promise<void> {
     const references = services.filter(({ name }) => names.includes(name)).map(({ image }) => image.reference)
-    const fetch = (reference: string) => this.#options.images.fetch(reference, () => {})
+    const fetch = async (reference: string): Promise<void> => {
+      const entry = { app }
+      this.#fetches.add(entry)
+      try {
+        await this.#options.images.fetch(reference, line => Object.assign(entry, { line }))
+      } finally {
+        this.#fetches.delete(entry)
+      }
+    }
     await inParallel([...new Set(references)], fetch, PULLS_MAX)
+  }
+
+  /** Says how far each image of `fetchImages` has come. A new leader asks for the same images again. */
+  pullLines(app: string): string[] {
+    return [
+      ...new Set(this.#fetches.values().flatMap(one => (one.app === app && one.line ? [one.line] : []))),
+    ]
   }
 
   /** Removes what a crash or a removed app has left: its copies with their secrets, containers and network. */

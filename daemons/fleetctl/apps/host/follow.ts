@@ -94,6 +94,14 @@ export async function sendOnce<T>(name: string, send: () => Promise<T>, io: Io):
   })
 }
 
+/** One who waits gets neither the home's pulls nor journals, where alone an older machine tells of a failing check. */
+function mayTellMore({ phase, services }: AppBody): boolean {
+  return (
+    phase === 'preparing' ||
+    services.some(({ instances }) => instances.some(({ state }) => state === 'starting'))
+  )
+}
+
 /** `follow` prints a roll-out or a removal to its end. It returns 0 only if that is the end that was asked for. */
 export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context): Promise<number> {
   const say = (...lines: string[]): void => io.out(linesText(lines))
@@ -110,14 +118,13 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
     if (!told.has(key)) say(...lines)
     told.add(key)
   }
-  // A machine of an older release tells of a failing check only in its journal, which is not read for one who waits.
-  const tellChecks = async ({ services }: AppBody): Promise<void> => {
-    if (!services.some(({ instances }) => instances.some(({ state }) => state === 'starting'))) return
-    tellOf(await appd.app(name))
+  const tellChecks = async (app: AppBody): Promise<void> => {
+    if (mayTellMore(app)) tellOf(await appd.app(name))
   }
   // The output of a check may have a time in it, and so differ at each look.
   const tellOf = (app: AppBody | undefined): void => {
     for (const line of checkLines(app)) once(line.replaceAll(/\d+/g, '0'), line)
+    for (const line of app?.pulls ?? []) once(line, `  ${line}`)
   }
   for await (const app of changesOf(appd, begun, io, tellChecks)) {
     if (app?.failure !== undefined && app.failure.reason !== begun.failure?.reason)

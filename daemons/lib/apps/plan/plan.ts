@@ -28,6 +28,7 @@ import { guardNotes } from './guards.ts'
 import { type Contents, machinesNamed, planHome, unevenPaths } from './home.ts'
 import { clashes, needsProxy, orderChanges, type Proxies, proxyRemarks } from './ingress.ts'
 import { dockerClashes, portNotes } from './ports.ts'
+import { pullerOf } from './pullers.ts'
 import { planSharing } from './sharing.ts'
 import { spreadNotes, spreadServices } from './spread.ts'
 import { applyTags, withFileNames } from './tags.ts'
@@ -83,6 +84,22 @@ export function outline(
     hasPorts: publishedOf(revision).length > 0,
     ...(revision.arch && { arch: revision.arch }),
   }
+}
+
+/** `pullerFor` returns the ID of the machine on which a plan should pull the image of these services. */
+export function pullerFor(
+  request: DeployBody,
+  cluster: Cluster,
+  services: readonly string[],
+): string | undefined {
+  const { app, view } = cluster
+  // An image's own volume may tie a service to the home, and the next image mostly has the same.
+  const known = (runningOf(app)?.services ?? []).flatMap(({ name, image }) =>
+    image.facts ? [[name, image.facts]] : [],
+  )
+  const { revision } = translated(request, cluster, Object.fromEntries(known))
+  const home = request.home === undefined ? app?.head.home : machinesNamed(view, request.home)[0]
+  return revision && pullerOf(revision, services, home, view)
 }
 
 /** `planOf` says what a deploy would do, and all reasons why it cannot. @throws UserError for an invalid request */

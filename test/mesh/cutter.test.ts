@@ -1,9 +1,9 @@
 // When the cutter acts. test/apps/cut.test.ts has real sockets.
 
 import t from 'tap'
-import { VirtualClock } from '../../../test/fleet/lib/clock.ts'
-import { peerAt } from '../../../test/lib/mesh-views.ts'
-import { Cutter } from './cutter.ts'
+import { Cutter } from '../../daemons/mesh/host/cutter.ts'
+import { VirtualClock } from '../fleet/lib/clock.ts'
+import { peerAt } from '../lib/mesh-views.ts'
 
 const BLOCK = '10.2.2.0/24'
 const CUT = `ss --kill --tcp --numeric --no-header dst ${BLOCK}`
