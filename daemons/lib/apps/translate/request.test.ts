@@ -2,6 +2,7 @@ import t from 'tap'
 import { revisionOf, translationOf, volume } from '../../../../test/lib/apps/revisions.ts'
 import { neighboursOf } from './networks.ts'
 import { oneOffRequest, requestOf } from './request.ts'
+import { composeLabels } from './socket.ts'
 import { translate } from './translate.ts'
 
 function request(web, options, imageCheck) {
@@ -106,7 +107,7 @@ t.test("a one-off container has none of the service's ports, names and checks", 
       ['id'],
       'root',
       ['B=2', 'A=3'],
-      { 'orlop.name': 'run-1.shop' },
+      { ...composeLabels('shop', 'web', 0), 'orlop.name': 'run-1.shop' },
       { Test: ['NONE'] },
       undefined,
       undefined,

@@ -2,6 +2,7 @@ import type { HealthCheck } from '../images/image.ts'
 import { filesFolder } from '../names.ts'
 import type { Revision, Service } from '../revision.ts'
 import type { RunBody } from '../shapes.ts'
+import { composeLabels } from './socket.ts'
 
 /** The first knows the networks of the container that asks, and the second all other names (docs/mesh.md). */
 const NAME_SERVERS = ['169.254.53.54', '169.254.53.53']
@@ -51,6 +52,7 @@ export function requestOf(
   return {
     ...(isNamed && { Hostname: service.name }),
     ...service.container,
+    Labels: { ...composeLabels(revision.app, service.name, index), ...(service.container.Labels as object) },
     ...earlyCheck(service.container.Healthcheck as HealthCheck | undefined, imageCheck ?? {}),
     ...endpointsOf(revision.app, service),
     HostConfig: {

@@ -125,18 +125,6 @@ function isNamedWorker({ field, count, isGlobal, isJob, isNeeded, tcpTargets }: 
   return count === 1 && !isGlobal && !isJob && !isCalled && !field.get('container_name').isEmpty
 }
 
-/** `noteDockerNames` warns an app with Docker's socket, whose programs may look for a container by its name. */
-export function noteDockerNames(drafts: readonly Draft[]): void {
-  const sources = drafts.flatMap(({ targets }) => [...targets.values()].map(({ shown }) => shown))
-  if (!sources.some(source => source.endsWith('/run/docker.sock'))) return
-  for (const { name, field, context } of drafts)
-    if (!field.get('container_name').isEmpty)
-      context.report.noteFor(
-        name,
-        `unlike in Compose, Docker's socket does not know a container_name. Find the container by docker ps --filter name=^${context.app}.SERVICE.r`,
-      )
-}
-
 /**
  * Neither the order of keys nor the place of the project on the client makes a new version. Nor do the journal
  * namespace and the script that attaches, which the units of older releases lack: they are not worth the restart of a

@@ -2,6 +2,7 @@
 
 import t from 'tap'
 import { bind, revisionOf, translationOf, volume } from '../../../../test/lib/apps/revisions.ts'
+import { oneOffRequest, requestOf } from './request.ts'
 
 const port = (number: number, host_ip = '') => ({ target: number, published: `${number}`, host_ip })
 
@@ -34,10 +35,33 @@ t.test("Docker publishes a mail server's port 25, unless the proxy has it alread
   t.strictSame(proxied(mail, { running: revisionOf({ mail: { ports: mail.ports } }) }), [25, 993])
 })
 
-t.test("an app with Docker's socket is told that Docker lacks its container_name", async t => {
-  const notesWith = volumes =>
-    translationOf({ runner: { container_name: 'runner', volumes } }).notes.join('\n')
-  const told = /does not know a container_name.*\(runner\)/
-  t.match(notesWith([bind('/var/run/docker.sock', '/var/run/docker.sock')]), told)
-  t.notMatch(notesWith([]), told)
+t.test("an app with Docker's socket is told how Docker knows its containers", async t => {
+  const notesWith = (volumes, name) =>
+    translationOf({ runner: { container_name: name, hostname: name, volumes }, db: {} }).notes.filter(note =>
+      /container_name|hostname/.test(note),
+    )
+  const socket = [bind('/var/run/docker.sock', '/var/run/docker.sock')]
+  const names =
+    "unlike in Compose, Docker's socket knows a container only as shop.SERVICE.rN.I, so docker exec or inspect by a container_name or shop-SERVICE-1 fails. Find it by docker ps -q -f label=com.docker.compose.project=shop -f label=com.docker.compose.service=SERVICE"
+  t.strictSame(notesWith(socket, 'runner'), [names])
+  t.strictSame(notesWith(socket, 'exc1'), [
+    names,
+    'if runner looks for its own container by its host name, give it hostname: runner',
+    "nor does Docker's filter name= find the container_name (runner)",
+  ])
+  t.strictSame(notesWith([], 'exc1'), [])
+})
+
+t.test("a container has Compose's labels, which are no part of its version", async t => {
+  const revision = revisionOf({ web: {} })
+  const [service] = revision.services
+  const composed = ({ Labels }) =>
+    Object.entries(Labels).flatMap(
+      ([key, value]) => /^com\.docker\.compose\.(.*)/.exec(`${key}=${value}`)?.[1] ?? [],
+    )
+  const own = ['project=shop', 'service=web']
+  t.strictSame(composed(requestOf(revision, service, 2)), [...own, 'oneoff=False', 'container-number=2'])
+  const order = { command: [], variables: [], user: '' }
+  t.strictSame(composed(oneOffRequest('shop', service, 'run-1', order)), [...own, 'oneoff=True'])
+  t.strictSame(composed(service.container), [])
 })

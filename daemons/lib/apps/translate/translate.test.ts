@@ -17,6 +17,7 @@ import { imagesOf } from './needs.ts'
 import { printOf, unitsText } from './print.ts'
 import { requestOf } from './request.ts'
 import { SERVICE_KEYS } from './service-keys.ts'
+import { composeLabels } from './socket.ts'
 
 const serviceOf = (keys, options) => revisionOf({ web: keys }, options).services[0]
 const placesOf = (services, options) =>
@@ -49,7 +50,7 @@ t.test('a service with data becomes a unit at the home, without its values', asy
       Hostname: 'db',
       Image: 'postgres:17',
       Env: ['PASSWORD=marked'],
-      Labels: { 'orlop.name': 'db.shop' },
+      Labels: { ...composeLabels('shop', 'db', 1), 'orlop.name': 'db.shop' },
       NetworkingConfig: { EndpointsConfig: { shop: { Aliases: [] } } },
       HostConfig: {
         NetworkMode: 'shop',

@@ -19,8 +19,9 @@ import { rootNotes } from './root.ts'
 import { readRouteEntries } from './route-entries.ts'
 import { addMountPoints, checkSentSize } from './sent.ts'
 import { settleSeparation } from './separation.ts'
-import { noteDockerNames, serviceOf, settleTies } from './service.ts'
+import { serviceOf, settleTies } from './service.ts'
 import { INSTANCES_MAX, readService } from './service-keys.ts'
+import { noteDockerNames } from './socket.ts'
 
 export const SERVICES_MAX = 100
 
