@@ -55,7 +55,12 @@ function crowded() {
     root: [HOSTILE, LONG.repeat(3)],
   }
   const services = [serviceOf(name, LONG, 20, LONG), short]
-  seen.apps.apps = [appOf(name, { failure, routes, services, home: { id: idOf(1), name: LONG, isUp: true } })]
+  const counts = { urls: [`https://${LONG}.example.com/${LONG}`], requests: 123_456_789, errors: 12_345_678 }
+  const traffic = { routes: [{ ...counts, latencyMs: 1840 }], silent: [LONG, HOSTILE] }
+  seen.facts.get(idOf(1)).facts.load = { average: 112.5, processors: 128 }
+  seen.apps.apps = [
+    appOf(name, { failure, routes, traffic, services, home: { id: idOf(1), name: LONG, isUp: true } }),
+  ]
   seen.listing.names[idOf(0)] = HOSTILE
   seen.facts.set(idOf(2), {
     facts: { version: LONG, update: { operation: 'IDLE', hasFailed: true, reason: HOSTILE } },
@@ -98,7 +103,7 @@ t.test('20 machines and 500 units, with long and hostile names', { timeout }, as
         .map(element => `${element.tagName}.${element.className}`)
         .slice(0, 5),
     )
-  for (const width of [1280, 800, 375, 320]) {
+  for (const width of [1280, 961, 800, 375, 320]) {
     await page.setViewportSize({ width, height: 700 })
     t.strictSame(await overflowing(), [], `nothing overflows ${width} pixels`)
   }

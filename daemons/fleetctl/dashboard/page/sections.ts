@@ -99,8 +99,10 @@ export function Apps({
 
 function Access({ rows }: { rows: AccessRow[] }): ComponentChild {
   const [shown, more] = useFirst(rows, ACCESS_SHOWN)
+  const partsOf = (text: string) =>
+    text.split(/(?<= ·) /).flatMap((part, at) => [at > 0 && ' ', h('span', { class: 'figure' }, part)])
   const row = ({ what, text, isWarning }: AccessRow) =>
-    h('div', { class: isWarning ? 'warn' : undefined }, h('dt', null, what), h('dd', null, text))
+    h('div', { class: isWarning ? 'warn' : undefined }, h('dt', null, what), h('dd', null, partsOf(text)))
   return h('div', { class: 'access' }, h('dl', null, shown.map(row)), more)
 }
 
