@@ -35,11 +35,17 @@ export class Orlops implements Side {
     const id = /"MachineID":"(\w+)"/.exec(lease)![1]!
     const ids = await Promise.all(MACHINES.map(name => orlop.said(name, 'cat /etc/machine-id')))
     const name = MACHINES[ids.findIndex(text => text.includes(id))]!
-    const members = await orlop.said(name, `etcdctl set --ttl 30 ${ROLLOUT_LEASE} ${id}; etcdctl member list`)
-    const [, member, isLeader] = new RegExp(`(\\w+): name=${id} .* isLeader=(\\w+)`).exec(members)!
-    const url = /clientURLs=(\S+) isLeader=true/.exec(members)![1]
-    if (isLeader !== 'true')
-      await orlop.said(name, `ETCDCTL_API=3 etcdctl --endpoints ${url} move-leader ${member}`)
+    await orlop.said(name, `etcdctl set --ttl 30 ${ROLLOUT_LEASE} ${id}`)
+    // An election may come between the listing and the move.
+    await orlop.until(`${name} as etcd's leader`, async () => {
+      const members = await orlop.said(name, 'etcdctl member list')
+      if (new RegExp(`name=${id} .* isLeader=true`).test(members)) return true
+      const member = new RegExp(`(\\w+): name=${id} `).exec(members)![1]
+      const url = /clientURLs=(\S+) isLeader=true/.exec(members)?.[1]
+      if (url)
+        await orlop.said(name, `ETCDCTL_API=3 etcdctl --endpoints ${url} move-leader ${member} || true`)
+      return false
+    })
     return name
   }
 
