@@ -101,3 +101,27 @@ t.test('a destroyed instance keeps its file and its state until it has stopped',
   t.ok(await fleet.clock.until(() => said(fleet, DB) === undefined, 1_000))
   t.strictSame([...systemd.files.keys()], [])
 })
+
+t.test('a slow stop costs few questions to systemd, and a new state one write', async t => {
+  const [fleet, machine] = fleetOf(t, 1)
+  const { systemd } = machine!
+  await fleet.put(DB, textOf(''), 'launched')
+  t.ok(await fleet.untilRuns({ [DB]: 1 }))
+  // By then the leader keeps the states.
+  await fleet.clock.advance(2 * MINUTE_MS)
+  const indexOfBeat = async () =>
+    (await fleet.pass(fleet.client.keys.get(fleet.keys.jobKey(DB, 'job-state')))).node.modifiedIndex
+  const before = await indexOfBeat()
+  systemd.end(DB, 'active', 'exited')
+  t.ok(await fleet.clock.until(() => said(fleet, DB) === 'active exited', 1_000))
+  await fleet.clock.advance(1_000)
+  t.equal(await indexOfBeat(), before)
+
+  systemd.jobMs = MINUTE_MS + 1_500
+  const asked = t.capture(systemd, 'statuses', systemd.statuses)
+  await fleet.destroy(DB)
+  t.ok(await fleet.clock.until(() => systemd.alive.length === 0, 2 * MINUTE_MS))
+  t.ok(await fleet.clock.until(() => said(fleet, DB) === undefined, 500), 'its end is heard at once')
+  const { length } = asked()
+  t.ok(length < 40, `${length} questions in a minute`)
+})

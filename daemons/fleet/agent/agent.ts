@@ -117,7 +117,8 @@ export class Agent {
 
   /** Runs until the signal aborts. Units keep running afterwards. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#options
+    const { clock, log, systemd } = this.#options
+    const forget = systemd.onChange(() => this.#stopping.isWaiting && this.#wakeup.request())
     while (!signal.aborted) {
       let pauseMs = RETRY_MS
       try {
@@ -129,6 +130,7 @@ export class Agent {
       await this.#wakeup.wait(clock, pauseMs, signal)
       await clock.sleep(GATHER_MS, signal)
     }
+    forget()
   }
 
   /**

@@ -229,18 +229,26 @@ export class Reporter {
     const { name } = state
     const before = this.#published.get(name)
     const life = this.#life()
+    // A unit passes several states as it starts, and a kept heartbeat is good for them all. `report` notices a lost one.
+    const beatsOn =
+      before?.isWhole === true &&
+      before.hasHeartbeat &&
+      before.renewAt > 0 &&
+      life.keeping !== undefined &&
+      life.keeping === before.keeping &&
+      this.#beats(state)
     const published: Published = {
       name,
       value: encodeState(state),
       isWhole: false,
       hasLegacy: before?.hasLegacy === true || life.keeping === undefined,
       hasHeartbeat: before?.hasHeartbeat ?? false,
-      renewAt: life.renewAt,
+      renewAt: beatsOn ? before.renewAt : life.renewAt,
       keeping: life.keeping,
     }
     this.#published.set(name, published)
     await this.#write(state, life)
-    await this.#heartbeat(published, state, life)
+    if (!beatsOn) await this.#heartbeat(published, state, life)
     published.isWhole = true
   }
 

@@ -2,8 +2,8 @@ import { instanceOf } from '#lib/apps/names.ts'
 import type { UnitManager } from '../systemd/manager.ts'
 import type { Step } from './steps.ts'
 
-/** The interval for asking systemd whether they have stopped. systemd's `TimeoutStopSec=` bounds the wait. */
-const ASK_MS = 250
+/** The interval for asking systemd, in case it did not signal their end. Its `TimeoutStopSec=` bounds the wait. */
+const ASK_MS = 5_000
 const ENDED = new Set(['inactive', 'failed'])
 
 /**
@@ -19,32 +19,38 @@ export class Stopping {
     this.#systemd = systemd
   }
 
+  /** Tells whether a change in systemd may be the end of one of them. */
+  get isWaiting(): boolean {
+    return this.#names.size > 0
+  }
+
   /** The time until the agent should look again. */
   get nextMs(): number {
-    return this.#names.size === 0 ? Number.POSITIVE_INFINITY : ASK_MS
+    return this.isWaiting ? ASK_MS : Number.POSITIVE_INFINITY
   }
 
   /** `lingers` tells whether a unit that was just told to stop must stay loaded for now. */
   async lingers(name: string): Promise<boolean> {
     if (instanceOf(name) === undefined) return false
-    const [status] = await this.#systemd.statuses([name])
-    if (status === undefined || ENDED.has(status.active)) return false
+    // The signal of its end may come together with the answer.
     this.#names.add(name)
-    return true
+    const [status] = await this.#systemd.statuses([name])
+    if (status === undefined || ENDED.has(status.active)) this.#names.delete(name)
+    return this.#names.has(name)
   }
 
   /** `due` returns the steps without the unloading of units that still stop. */
   async due(steps: Step[]): Promise<Step[]> {
     if (this.#names.size === 0) return steps
-    const asked = steps.flatMap(step => (this.#isWaiting(step) ? [step.name] : []))
+    const asked = steps.flatMap(step => (this.#isHeldBack(step) ? [step.name] : []))
     const statuses = await this.#systemd.statuses(asked)
     // A unit that a person has started again is stopped again.
     this.#names = new Set(statuses.filter(({ active }) => active === 'deactivating').map(({ name }) => name))
-    const due = steps.filter(step => !this.#isWaiting(step))
+    const due = steps.filter(step => !this.#isHeldBack(step))
     return due.every(({ type }) => type === 'reload') ? [] : due
   }
 
-  #isWaiting(step: Step): step is Extract<Step, { type: 'unload' }> {
+  #isHeldBack(step: Step): step is Extract<Step, { type: 'unload' }> {
     return step.type === 'unload' && this.#names.has(step.name)
   }
 }

@@ -1,5 +1,5 @@
 import type { UnitBody, UnitStateBody } from '../../fleet/shapes.ts'
-import { matchesMetadata, readRequirements } from '../../fleet/unit/requirements.ts'
+import { matchesMetadata, type Requirements, readRequirements } from '../../fleet/unit/requirements.ts'
 import type { Head, Home } from '../head.ts'
 import { type Instance, instanceOf, unitName } from '../names.ts'
 import type { ContainerReport, MachineReport } from '../reports.ts'
@@ -38,6 +38,8 @@ export interface Unit extends Instance {
 
 /** A global unit has the first of these that any of its machines has. */
 const WORST_FIRST: readonly State[] = ['failed', 'restarting', 'starting', 'waiting', 'passed']
+/** Each decision and each status asks dozens of times about a unit. A view gets a new body when the unit changes. */
+const REQUIREMENTS = new WeakMap<UnitBody, Requirements>()
 
 /** `stateOn` reads one machine's report. An inactive unit may only be waiting for Docker, so it has not passed. */
 export function stateOn({ systemdActiveState, systemdSubState = '', reason = '' }: UnitStateBody): State {
@@ -50,7 +52,8 @@ export function stateOn({ systemdActiveState, systemdSubState = '', reason = '' 
 export function reportsOf(view: FleetView, name: string): (UnitStateBody | undefined)[] {
   const unit = view.units.get(name)
   if (unit === undefined) return []
-  const { isGlobal, metadata } = readRequirements(name, unit.options ?? [])
+  if (!REQUIREMENTS.has(unit)) REQUIREMENTS.set(unit, readRequirements(name, unit.options ?? []))
+  const { isGlobal, metadata } = REQUIREMENTS.get(unit)!
   const states = view.states.get(name) ?? []
   return [...view.machines.values()]
     .filter(machine =>
