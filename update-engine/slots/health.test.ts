@@ -193,6 +193,21 @@ t.test('a slot that cannot do what the last one did is given up at once, and in 
   }
 })
 
+t.test('extensions are suspected only after two unhealthy boots in a row', async t => {
+  const vm = machine(t)
+  spawnSync('mkdir', ['-p', 'run/orlop/extensions', 'var/lib/orlop/extensions'], { cwd: vm.folder })
+  const isSuspected = () => existsSync(join(vm.folder, 'var/lib/orlop/extensions/suspect'))
+  const unit = new URL('../../image/overlay/usr/lib/systemd/system/orlop-mark-good.service', import.meta.url)
+  const forgotten = /rm -f (.*)/.exec(readFileSync(unit, 'utf8'))![1]!.split(' ')
+  vm.run('boot-failed', ['containerd.service is activating'])
+  t.notOk(isSuspected())
+  spawnSync('rm', ['-f', ...forgotten.map(path => join(vm.folder, path))])
+  vm.run('boot-failed', ['containerd.service is activating'])
+  t.notOk(isSuspected(), 'a healthy boot came between')
+  vm.run('boot-failed', ['containerd.service is failed'])
+  t.match(vm.text('var/lib/orlop/extensions/suspect'), / containerd.service is failed\n$/)
+})
+
 t.test('without a finding the given reason is told', async t => {
   const vm = machine(t, 'orlop.slot=a')
   vm.run('boot-failed', ['not found healthy within the deadline'])
