@@ -55,4 +55,24 @@ await t.test('on one machine', { timeout: 0 }, async t => {
 
   isStalling = false
   t.match(await deploy(), /^0 .*pulls runs revision 1\n.*web:1: pulled, [\d.]+ MB, 1 of 1 layers/s)
+  const found = `docker ps -f name=web -f label=com.docker.compose.project=pulls -f label=com.docker.compose.service=web --format '{{.Names}}'`
+  t.equal(await lab.script(MACHINE, found), 'pulls.web.r1.1\n', "Compose's labels find the container")
+
+  // The next plan knows the digest, so it is the unit that pulls.
+  isStalling = true
+  stalls.length = 0
+  await lab.write({
+    'pulls/compose.yaml': JSON.stringify({ services: { web: { ...web, command: ['sleep', '8888'] } } }),
+  })
+  t.match(await lab.shown('stop', 'pulls'), /^0 /)
+  await orlop.until('the removal of the image', async () => {
+    const listing = `docker images -q ${REGISTRY}/web`
+    return (await lab.script(MACHINE, `docker rmi -f $(${listing}) &>/dev/null; ${listing}`)) === ''
+  })
+  t.match(await lab.shown('deploy', '--yes', '--no-block', 'pulls/compose.yaml'), /^0 /)
+  await orlop.until('the second try', async () => stalls.length >= 2)
+  await orlop.until('the failure', async () => (await lab.run('apps', 'pulls')).out.includes('last failure'))
+  const seconds = (performance.now() - stalls[0]) / 1000
+  t.ok(seconds < 120, `a unit's stall costs ${seconds.toFixed(0)} s`)
+  t.match(await lab.shown('apps', 'pulls'), /last failure.*cannot pull \S+web:1: in each of 2 tries/s)
 })
