@@ -174,6 +174,13 @@ t.test('a unit is destroyed only after the head was rewritten, for each step ane
   t.equal(await pass(), '-a.r1@1', 'somebody has changed the head after the first step')
 })
 
+t.test("a service's first units are launched side by side, and a refused one after the others", async t => {
+  const { before, deploy, pass, world } = await cluster(t, { web: {} })
+  before.set('+api.r2@1', () => world.clock.sleep(10_000)).set('+api.r2@2', refuse)
+  await deploy(2, { web: { since: 1 }, api: { count: 3 } })
+  t.equal(await pass(), '+api.r2@3, +api.r2@1, +api.r2@2')
+})
+
 t.test('a step that fails is not skipped', async t => {
   const { before, deploy, pass, scene } = await cluster(t, { web: {} })
   before.set('+web.r2', refuse).set('-web.r1', refuse)

@@ -3,7 +3,7 @@ import { APPS_UNIT } from '#lib/apps/names.ts'
 import { APPS_TEXT, hasAppsUnit } from '#lib/apps/rollout/fixtures.ts'
 import { next } from '#lib/apps/rollout/next.ts'
 import type { Fetch } from '#lib/apps/rollout/relocate.ts'
-import type { Decision, Task } from '#lib/apps/rollout/steps.ts'
+import { batchesOf, type Decision, type Task } from '#lib/apps/rollout/steps.ts'
 import { Timers } from '#lib/apps/rollout/timers.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import { workKey } from '#lib/apps/rollout/work.ts'
@@ -192,10 +192,15 @@ export class Leader {
       return
     }
     let app = before
-    for (const step of steps) {
+    for (const batch of batchesOf(steps)) {
       // Rewriting the head proves that no other leader and no user has acted since the decision.
       app = await store.write(app.name, app, app.head)
-      await (step.kind === 'launch' ? fleet.launch(step.unit, step.text) : fleet.destroy(step.unit))
+      const taken = batch.map(step =>
+        step.kind === 'launch' ? fleet.launch(step.unit, step.text) : fleet.destroy(step.unit),
+      )
+      // The next decision must not come while a step is still under way.
+      await Promise.allSettled(taken)
+      await Promise.all(taken)
     }
     for (const restart of restarts) {
       app = await store.write(app.name, app, app.head)

@@ -1,6 +1,9 @@
 import type { Head, Home } from '../head.ts'
 import type { Fetch } from './relocate.ts'
 
+/** Other apps' requests to fleet must still find a connection. */
+const BATCH_STEPS_MAX = 6
+
 export type Step = { kind: 'launch'; unit: string; text: string } | { kind: 'destroy'; unit: string }
 
 /** `Restart` names an unhealthy container that its machine is to replace. */
@@ -35,6 +38,18 @@ export interface Decision {
 /** `destroying` returns the steps that destroy those of the units that still exist. */
 export function destroying(units: readonly { name: string; exists: boolean }[]): Step[] {
   return units.filter(({ exists }) => exists).map(({ name }) => ({ kind: 'destroy', unit: name }))
+}
+
+/** `batchesOf` groups the steps that may be taken at the same moment: the launches of one service. */
+export function batchesOf(steps: readonly Step[]): Step[][] {
+  const batches: Step[][] = []
+  for (const step of steps) {
+    const batch = batches.at(-1) ?? []
+    const isAlike = step.kind === 'launch' && batch[0]?.kind === 'launch' && batch[0].text === step.text
+    if (isAlike && batch.length < BATCH_STEPS_MAX) batch.push(step)
+    else batches.push([step])
+  }
+  return batches
 }
 
 /** `joined` adds the work of other decisions to one. None of them has a head. */
