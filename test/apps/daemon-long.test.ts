@@ -227,7 +227,7 @@ t.test('one machine', { timeout: 120_000 }, async t => {
     await stays('the unit that started it keeps it')
     const [begun, held] = [Promise.withResolvers(), Promise.withResolvers()]
     one.docker.before = async line => {
-      if (line !== 'POST /command') return
+      if (line !== 'POST /images/create') return
       begun.resolve()
       await held.promise
     }
