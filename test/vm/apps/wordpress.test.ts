@@ -150,7 +150,8 @@ await t.test('on one machine', { timeout: 0 }, async t => {
       t.match(await lab.shown('apps', 'blog'), /db +0\/1/)
       const { traffic } = JSON.parse(await lab.said('apps', '--json', 'blog'))
       t.ok(traffic.routes[0].errors >= errors, `the proxy has counted the ${errors} errors`)
-      const { open, pending } = JSON.parse(await lab.said('alerts', '--json'))
+      // With an open trouble its status is 1.
+      const { open, pending } = JSON.parse((await lab.shown('alerts', '--json')).replace(/^1 /, ''))
       t.strictSame(open.map(({ key }) => key).sort(), ['rollout blog 2', 'service blog db'])
       t.notMatch(pending.map(({ key }) => key).join(), 'routes', 'no alert about the route is on its way')
     },
