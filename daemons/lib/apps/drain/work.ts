@@ -1,7 +1,8 @@
 // The work that a restart would cut off: docs/protocols/apps-restart.md, "Work that a restart waits for".
 
 import { instanceOf } from '../names.ts'
-import type { AppState, FleetView } from '../rollout/view.ts'
+import { machineOf } from '../rollout/relocate.ts'
+import { type AppState, type FleetView, unitsByService } from '../rollout/view.ts'
 import { unitWork } from '../rollout/work.ts'
 
 /** `workNeeding` names the jobs, restores and moves that need a machine to stay up, such as `the job shop.migrate`. */
@@ -16,8 +17,16 @@ export function workNeeding(machineId: string, apps: Iterable<AppState>, view: F
         .get(head.target)
         ?.services.some(one => one.name === service && one.kind === 'job')
       // A job on another machine would lose its database.
-      const isNeeded = place === machineId || head.home?.id === machineId
+      const isNeeded = place === machineId || head.home?.id === machineId || isHeld(machineId, app, view)
       return kind !== 'stop' && isJob && isNeeded ? `the job ${name}.${service}` : []
     })
   })
+}
+
+/** `isHeld` tells whether a machine has instances that no drain moves before the app's roll-out has ended. */
+function isHeld(machineId: string, { name, head }: AppState, view: FleetView): boolean {
+  const units = unitsByService(view, name)
+  return head.touched.some(service =>
+    units.get(service)?.some(one => machineOf(view, one.name) === machineId),
+  )
 }

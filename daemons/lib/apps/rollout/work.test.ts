@@ -164,3 +164,17 @@ t.test(
     t.strictSame(new DrainWatch('o').pending([scene.app], scene.view), ['the restore of shop'])
   },
 )
+
+t.test(
+  'a job holds up a machine whose instance waits for the roll-out, and so cannot be drained',
+  async t => {
+    const scene = new Scene()
+    for (const id of ['n', 'o']) scene.setMachine(id)
+    scene.place = name => (name.includes('.web.') ? 'n' : name.includes('.api.') ? 'o' : 'm')
+    scene.deploy(revision(1, STACK))
+    scene.fate = name => (name === JOB ? 'working' : 'passed')
+    change(scene, { migrate: {}, web: {} })
+    t.strictSame(workNeeding('n', [scene.app], scene.view), ['the job shop.migrate'])
+    t.strictSame(workNeeding('o', [scene.app], scene.view), [], 'api is not changed, so it moves')
+  },
+)
