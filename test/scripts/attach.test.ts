@@ -17,7 +17,8 @@ echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
 [ "$2" != broken ] || { echo 'port is already allocated' >&2; exit 1; }
 `
 const SYSTEMCTL = `#!/bin/sh
-[ "$*" = 'is-active shop.web.r2@1.service' ] && echo deactivating || echo active
+[ "$2" != shop.swept.r2@1.service ] || kill -s TERM $$
+case $* in 'is-active shop.'*@1.service) echo deactivating ;; *) echo active ;; esac
 `
 const upgraded = kind =>
   `HTTP/1.1 101 UPGRADED\r\nContent-Type: application/vnd.docker.${kind}-stream\r\n\r\n`
@@ -87,6 +88,7 @@ t.test('it starts the container, copies both streams, and exits with its status'
 t.test('an end by the stop signal is a failure, unless the unit stops', async t => {
   for (const [name, status, code] of [
     ['shop.web.r2.1', 143, 0],
+    ['shop.swept.r2.1', 143, 0],
     ['shop.web.r2.1', 137, 137],
     ['shop.web.r2.1', 1, 1],
     ['shop.web.r2.2', 143, 143],
