@@ -148,7 +148,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
     // A roll-out that begins during a move destroys the spare as one beyond the count.
     name: 'spareLostToRollOut',
     checkers: ['start-first'],
-    seed: 40,
+    seed: 4,
     edits: edits(`${ROLLOUT}/move.ts`, [
       'launches.length > 0 ? launches : destroying(beyond)',
       '[...launches, ...destroying(beyond)]',
@@ -157,7 +157,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
   {
     name: 'rollOutNotAwaited',
     checkers: ['drained'],
-    seed: 2,
+    seed: 6,
     edits: edits('daemons/lib/apps/drain/plan.ts', [
       'const rollout = isRolling &&',
       'const rollout = false &&',
@@ -166,7 +166,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
   {
     name: 'restartBeforeDrain',
     checkers: ['drained'],
-    seed: 2,
+    seed: 6,
     edits: edits('daemons/apps/restart/restart.ts', ['watch.pending(apps.values(), view)', '[]']),
   },
   {
