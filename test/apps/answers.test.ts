@@ -13,9 +13,11 @@ import { faultOf } from '#lib/apps/rollout/failure.ts'
 import { Timers } from '#lib/apps/rollout/timers.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import { badAnswerOf, routesToCompare, withAnswered } from '#lib/apps/status/answers.ts'
+import { statusOf } from '#lib/apps/status/status.ts'
 import type { ContainerDetails } from '../../daemons/apps/docker/shapes.ts'
 import { askInstance } from '../../daemons/apps/ingress/host/ask.ts'
 import { Answers } from '../../daemons/apps/units/host/answers.ts'
+import { checkLines } from '../../daemons/fleetctl/apps/text.ts'
 import { revisionOf } from '../lib/apps/revisions.ts'
 import { patience } from '../lib/pace.ts'
 import { testCertificate } from '../lib/tls/certificates.ts'
@@ -82,7 +84,7 @@ async function rollOut(t: Test, change: (head: Head) => Head = head => head) {
     if (await answers.pass(DETAILS)) return 'passes'
     return faultOf(app, target, view(), new Timers(app, 0))?.reason ?? 'waits'
   }
-  return { world, app, said, at, answersOf }
+  return { world, app, said, at, answersOf, view }
 }
 
 t.test('a version that keeps answering 500 gets no visitors, and fails with its own line', async t => {
@@ -102,6 +104,21 @@ t.test('a version that keeps answering 500 gets no visitors, and fails with its 
   world.isEtcdUp = true
   app.head = withAnswered({ ...app.head, phase: 'returning', target: 1 }, [])
   t.not(await at(92), 'passes', 'nor during its rollback')
+})
+
+t.test('a deploy says why the new version waits, also while the old one serves', async t => {
+  const { app, at, view } = await rollOut(t)
+  await at(0)
+  const [{ units, states, ...rest }, name] = [view(), 'shop.web.r1@1.service']
+  const body = statusOf(app, {
+    ...rest,
+    units: new Map([...units, [name, { name, machineID: 'm' }]]),
+    states: new Map([...states, [name, [{ name, machineID: 'm', systemdActiveState: 'active' }]]]),
+  })
+  t.has(body.services[1], { ready: 1, wanted: 1 })
+  t.strictSame(checkLines(body), [
+    'web: starts on core-01: http://shop.test answers 500: Error establishing a database connection',
+  ])
 })
 
 t.test('a version may warm up, and may wait for another service', async t => {

@@ -85,6 +85,12 @@ t.test('two proxies count across a reload, and raise one alert', { timeout: 5 * 
     await readFile(`${first.root}/run/metrics/orlop.prom`, 'utf8'),
     /^orlop_route_errors\{app="shop".* \d\d/m,
   )
+  await laptop.write({ web: { healthcheck: { test: ['NONE'] } } })
+  t.match(
+    await laptop.fleetctl('deploy -y'),
+    /^0 .*\nnote: http:\/\/shop.test answers 500\n.*fleetctl logs shop\nshop runs revision 3\n/s,
+    'a version that is no worse than the old one is deployed, with a word on its answer',
+  )
   second.appd.kill('SIGSTOP')
   const said = await laptop.fleetctl('apps').finally(() => second.appd.kill('SIGCONT'))
   t.match(said, /a route mostly answers 5xx\n.*\nhttp:\/\/shop.test and 1 more +\d+ +\d+ \(\d+ %\) +\d+ ms\n/)

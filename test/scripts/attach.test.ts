@@ -13,7 +13,7 @@ const SIGNAL_MS_MAX = 20_000
 const DOCKER = `#!/bin/sh
 echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
 [ "$4" != swept ] || ! mkdir "$ORLOP_HEALTH_ROOT/swept" || kill -s "$3" $$
-[ "$1" != kill ] || echo killed >&5
+case $1 in kill | stop) echo killed >&5 ;; esac
 [ "$2" != broken ] || { echo 'port is already allocated' >&2; exit 1; }
 `
 const SYSTEMCTL = `#!/bin/sh
@@ -141,6 +141,13 @@ t.test('a signal goes to the container', async t => {
     await signal('SIGHUP')
     output.write('reloaded\r\n')
     t.match(await ended(0), { out: /^up\r\nreloaded\r\n$/, code: 0, calls: /kill --signal HUP web\.1\n$/ })
+  })
+  await t.test('as a stop with its grace period, if the unit stops', async t => {
+    const { child, output, signal, ended } = attach(t, { name: 'shop.web.r2.1' })
+    output.write(frame('up\n'))
+    await once(child.stdout, 'readable')
+    await signal('SIGTERM')
+    t.match(await ended(143), { code: 0, calls: /\nstop shop\.web\.r2\.1\n$/ })
   })
   await t.test('when systemd also signals the command that passes it on', async t => {
     const { child, output, signal, ended } = attach(t, { name: 'swept' })

@@ -6,6 +6,7 @@ import { readIfThere } from '#lib/host/files.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { openAlertParts } from '../alerts/host/parts.ts'
+import { answersRoute } from '../api/host/answers.ts'
 import { appRoutes, listing } from '../api/host/apps.ts'
 import { drainRoutes } from '../api/host/drain.ts'
 import { FirewallWatch } from '../api/host/firewalls.ts'
@@ -80,7 +81,7 @@ export async function runDaemon(
   const watchers = [alerts, backups]
   const server = new ApiServer(
     [
-      ...appRoutes(parts).concat(maintenanceRoute(parts)),
+      ...appRoutes(parts).concat(maintenanceRoute(parts), answersRoute(store, around.proxy.nameServer)),
       ...[alerts, backups, traffic].flatMap(part => part.routes),
       ...drainRoutes({ store, fleet, ingress, restart }),
       ...imageParts.routes,

@@ -6,6 +6,7 @@ import type { RolloutFailure } from '#lib/apps/head.ts'
 import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
+import { badAnswerLine } from '#lib/apps/reports.ts'
 import type { ProxyChoices } from '#lib/apps/revision.ts'
 import type {
   AppBody,
@@ -128,12 +129,23 @@ export function startLines({ phase, services, touched }: AppBody): string[] {
 
 /** `checkLines` tells of the health checks and ports for which a roll-out waits. */
 export function checkLines(app: AppBody | undefined): string[] {
-  return (app?.services ?? []).flatMap(({ name, why, cause }) => {
+  return (app?.services ?? []).flatMap(service => {
+    const { name, why, cause } = service
+    if (why === '') return heldLines(service)
     // An appd of an older release sends no cause, and its wording no longer changes.
     const isCheck = cause
       ? cause.kind === 'check'
       : why.includes(UNHEALTHY) || why.includes(PORT_CLOSED) || why.startsWith('unhealthy')
     return isCheck ? `${name}: ${why}` : []
+  })
+}
+
+/** While the old instances serve, a service lacks nothing, and only the new ones say why they wait. */
+function heldLines({ name, instances }: ServiceBody): string[] {
+  return instances.flatMap(({ state, machine, unhealthy, badAnswer, closed }) => {
+    const port = badAnswer === undefined ? closed : badAnswerLine(badAnswer)
+    const why = unhealthy === undefined ? port : `${UNHEALTHY}: ${unhealthy}`
+    return state === 'starting' && machine && why ? `${name}: starts on ${machine.name}: ${why}` : []
   })
 }
 

@@ -13,6 +13,7 @@ import type { AppTraffic } from './traffic/shapes.ts'
  *
  *   GET    /v1/apps                       AppsBody
  *   GET    /v1/apps/APP[?after=TAG]       AppBody; with `after` it waits up to WAIT_MS_MAX for another tag
+ *   GET    /v1/apps/APP/answers           AnswersBody; it asks the routes of services without a health check
  *   POST   /v1/apps/APP/plan              DeployBody, lines to PlanBody
  *   POST   /v1/apps/APP/dry-run           the same, but it pulls nothing and asks for no build
  *   POST   /v1/apps/APP/deploy            DeployBody with `index`, lines to AppBody; 409 if the head has changed
@@ -340,4 +341,9 @@ export interface InstanceBody extends Partial<Omit<ContainerReport, 'container'>
   hasEnded?: boolean
   /** Absent while it has no machine. */
   machine?: Home & { ip: string }
+}
+
+/** `AnswersBody` has a line for each route that answers 5xx now. */
+export interface AnswersBody {
+  errors: string[]
 }

@@ -1,10 +1,11 @@
 import { hostname } from 'node:os'
 import { createInterface } from 'node:readline/promises'
-import type { AppBody } from '#lib/apps/shapes.ts'
+import { allRoutes } from '#lib/apps/ingress/rules.ts'
+import type { AnswersBody, AppBody } from '#lib/apps/shapes.ts'
 import type { Context } from '../../command.ts'
 import { Failure, type Io } from '../../io.ts'
 import { checkLines, entranceLines, failureLines, linesText, progressLines, startLines } from '../text.ts'
-import { type Appd, AppdError, isPassing } from './appd.ts'
+import { type Appd, AppdError, appPath, isPassing } from './appd.ts'
 import { beforeEnding } from './ending.ts'
 
 /** A machine may restart meanwhile. */
@@ -102,6 +103,16 @@ function mayTellMore({ phase, services }: AppBody): boolean {
   )
 }
 
+/** `errorNotes` tells of routes that answer 5xx. The deploy has succeeded, also if appd is older or has just gone. */
+async function errorNotes(appd: Appd, app: AppBody): Promise<string[]> {
+  if (allRoutes(app).length === 0) return []
+  const { errors } = await appd
+    .json<AnswersBody>('GET', `${appPath(app.name)}/answers`)
+    .catch(() => ({ errors: [] }))
+  const advice = `note: an app that is still starting may do that; otherwise see fleetctl logs ${app.name}`
+  return errors.length === 0 ? [] : [...errors.map(line => `note: ${line}`), advice]
+}
+
 /** `follow` prints a roll-out or a removal to its end. It returns 0 only if that is the end that was asked for. */
 export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context): Promise<number> {
   const say = (...lines: string[]): void => io.out(linesText(lines))
@@ -149,7 +160,7 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
         say(`${name} is at revision ${app.good}; its data is still on ${app.home.name}, which is unreachable`)
         return isReached ? 0 : 1
       }
-      if (isReached) say(...entranceLines(app, Date.now()))
+      if (isReached) say(...entranceLines(app, Date.now()), ...(await errorNotes(appd, app)))
       say(
         isReached
           ? `${name} runs revision ${target}`

@@ -46,6 +46,10 @@ t.test("a route replaces its service's 80 and 443, however they are published", 
   const { revision, notes } = translationOf({ web: { ports: others } }, routed('web:80'))
   t.strictSame(publishedOf(revision).map(portName).sort(), ['port 2222', 'port 443/udp', 'port 8443'])
   t.strictSame(aboutPorts(notes), [])
+  t.strictSame(
+    aboutPorts(translationOf({ web: { ports: [port(8000, {}, 8080)] } }, routed('web:8080')).notes),
+    ['web does not publish port 8000, since its route takes the place'],
+  )
 })
 
 t.test('a service without a route cannot have them beside routes, unless it runs so', async t => {

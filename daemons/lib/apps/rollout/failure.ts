@@ -74,8 +74,9 @@ export function faultOf(app: AppState, target: Revision, view: FleetView, timers
       const where = { service, unit, machineId: report.machineID }
       const { lastExit: exit, badAnswer } = containerOf(view, unit, report.machineID) ?? {}
       const cause = exit?.cause === 'memory' ? `: it ${exitText(exit)}` : ''
-      if (stateOn(report) === 'failed')
-        return { ...where, reason: report.reason || `it exited with an error${cause}` }
+      const ending =
+        exit?.status && exit.cause === undefined ? exitText(exit) : `exited with an error${cause}`
+      if (stateOn(report) === 'failed') return { ...where, reason: report.reason || `it ${ending}` }
       if ((timers.endings.get(`${unit} ${report.machineID}`) ?? 0) >= ENDINGS_MAX)
         return { ...where, reason: `it exited ${ENDINGS_MAX} times${cause}` }
       // A report may outlast its container, and a unit that has passed has answered well.

@@ -27,7 +27,7 @@ export type Answer =
   | { kind: 'none'; why: string }
 
 /** `askedRoutes` returns the routes of a revision that lead to a service, but only the first few of each service. */
-export function askedRoutes(revision: Revision): Route[] {
+function askedRoutes(revision: Revision): Route[] {
   const served = allRoutes(revision).filter(({ redirect }) => redirect === undefined)
   return [...Map.groupBy(served, ({ service }) => service).values()].flatMap(routes =>
     routes.slice(0, ROUTES_PER_SERVICE_MAX),
@@ -43,6 +43,12 @@ export function routesToCompare(app: AppState): Route[] {
     .filter(route => judged.some(({ name }) => name === route.service))
     .map(placeOf)
   return allRoutes(good).filter(route => route.redirect === undefined && places.includes(placeOf(route)))
+}
+
+/** `routesToShow` returns the routes whose errors a deploy tells at its end. No health check has spoken for them. */
+export function routesToShow(revision: Revision): Route[] {
+  const unchecked = revision.services.filter(service => !hasHealthCheck(service))
+  return askedRoutes(revision).filter(route => unchecked.some(({ name }) => name === route.service))
 }
 
 /** `withAnswered` records in a head that these routes have answered well before its roll-out. */

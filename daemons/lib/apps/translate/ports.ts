@@ -117,6 +117,10 @@ function webPortsOf({ ports, bindings }: Draft): { published: number; target: nu
   return [...ports.map(port => ({ ...port, isBound: false })), ...bound].filter(isWebPort)
 }
 
+function replacedNote(service: string, ports: readonly number[]): string {
+  return `${service} does not publish port ${ports.join(' or ')}, since its route takes the place`
+}
+
 /** A service with a route gives 80 and 443 up, so that an app with a proxy of its own needs no change of its file. */
 function replaceWebPorts(draft: Draft, routes: readonly Route[]): void {
   const { name, bindings, context } = draft
@@ -134,7 +138,7 @@ function replaceWebPorts(draft: Draft, routes: readonly Route[]): void {
   // Any web server publishes 80, and nothing changes for it.
   if (secure === undefined && web.every(({ target }) => own.some(route => route.target === target))) return
   const numbers = [...new Set(web.map(({ published }) => published))].sort((a, b) => a - b)
-  const replaced = `${name} does not publish port ${numbers.join(' or ')}, since its route takes the place`
+  const replaced = replacedNote(name, numbers)
   const plain = own.find(({ protocol }) => protocol !== 'https')
   context.report.note(
     secure === undefined || plain === undefined
@@ -199,6 +203,8 @@ export function portsOf({ report }: Context, drafts: ReadonlyMap<string, Draft>,
   const routed = new Set(routes.map(route => `${route.service}:${route.target}`))
   const wanted = [...drafts.values()].flatMap(draft => {
     const own = draft.ports.filter(port => !routed.has(`${draft.name}:${port.target}`))
+    const taken = new Set(draft.ports.flatMap(port => (own.includes(port) ? [] : port.published)))
+    if (taken.size > 0 && !isInternal(draft)) report.note(replacedNote(draft.name, [...taken]))
     if (own.length === 0 || !isInternal(draft)) return own.map(port => ({ ...port, service: draft.name }))
     noteInternal(draft)
     return []

@@ -69,7 +69,7 @@ export function serviceOf(
     // A unit's name stands for one text, also if that text has no journal namespace.
     service.unit = running.unit
   }
-  review(draft, service)
+  review(draft, service, routed.length > 0)
   return service
 }
 
@@ -141,12 +141,14 @@ function versionOf({ container, files, unit, volumes }: Service): string {
 function review(
   draft: Draft,
   { name, kind, count, isAtHome, image, readyPorts, arePortsOptional }: Service,
+  isRouted: boolean,
 ): void {
   const { report, data } = draft.context
   if (kind !== 'job' && readyPorts.length > 0 && !(draft.hasHealthCheck ?? image.facts?.hasHealthCheck)) {
     const unless = draft.hasHealthCheck === undefined && !image.facts ? ', unless its image has one' : ''
+    const judged = isRouted ? '. A new version that answers 5xx where the old one did not is rolled back' : ''
     report.note(
-      `${name} has no healthcheck${unless}: it counts as healthy when port ${readyPorts.slice(0, 5).join(' or ')} answers${arePortsOptional ? ', or after a minute' : ''}`,
+      `${name} has no healthcheck${unless}: it counts as healthy when port ${readyPorts.slice(0, 5).join(' or ')} answers${arePortsOptional ? ', or after a minute' : ''}${judged}`,
     )
   }
   if (count > 1 && draft.data.size > 0)
