@@ -18,7 +18,7 @@ export function threadInside(): Plugin {
           write: false,
           platform: 'node',
           format: 'cjs',
-          target: 'node24',
+          target: 'node26',
           minify: true,
           keepNames: true,
           legalComments: 'none',

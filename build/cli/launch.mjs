@@ -20,8 +20,6 @@ export const root = resolve(dirname(fileURLToPath(import.meta.url)), '../..')
 
 /** The program of the script `prepare`, which needs no development package, and runs on any host. */
 const PREPARE = 'build/bundle/host/package.ts'
-/** The major version that our programs are written for. `engines` of package.json has that of this launcher. */
-const OWN_NODE_MIN = 24
 const PINNED = `node-linux-${process.arch}`
 const NO_PINNED_NODE = {
   reason: `the optional npm package ${PINNED} is missing`,
@@ -60,8 +58,9 @@ function refuse(problem) {
 function prepareHost(program, options) {
   const obstacle = hostObstacle()
   const own = obstacle && ownNode(obstacle, options)
-  const [needed] = /\d+/.exec(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).engines.node)
-  const problem = tooOld(needed) || install(root, options.tests !== false, !own) || absent(program)
+  // `npm run` starts this on the pinned Node, which after `git pull` may be the last one until it is installed anew.
+  const isPinned = process.execPath.startsWith(join(root, 'node_modules', PINNED))
+  const problem = (!isPinned && tooOld()) || install(root, options.tests !== false, !own) || absent(program)
   if (problem) refuse(problem)
   if (own) return own
   const node = pinnedNode()
@@ -75,7 +74,7 @@ function ownNode({ reason, refusal, allowsOwnNode }, { portable, env = {} }) {
   if (!allowsOwnNode) refuse(refusal)
   const call = env.ORLOP_COMMAND || 'npm run orlop --'
   if (!portable) refuse(`${refusal}. \`${call} cluster\` works here: it builds on a server`)
-  const problem = tooOld(OWN_NODE_MIN, ` (${reason})`)
+  const problem = tooOld(` (${reason})`)
   if (problem) refuse(problem)
   return { node: process.execPath, env: { ORLOP_CANNOT_BUILD: reason } }
 }
@@ -90,7 +89,8 @@ function pinnedNode() {
   }
 }
 
-function tooOld(needed, why = '') {
+function tooOld(why = '') {
+  const [needed] = /\d+/.exec(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).engines.node)
   if (Number(process.versions.node.split('.')[0]) >= Number(needed)) return undefined
   return `Node ${process.versions.node} is too old${why}; install Node ${needed} or newer (https://nodejs.org)`
 }

@@ -74,11 +74,11 @@ export function refuseLibraries(node) {
 /** @param id `ID` of /etc/os-release */
 export function adviseOnLibraries(reason, id) {
   const cures = {
-    alpine: 'Alpine has musl in place of glibc: run Orlop in a Debian container, such as node:24',
+    alpine: 'Alpine has musl in place of glibc: run Orlop in a Debian container, such as node:26',
     nixos: 'set `programs.nix-ld.enable = true;` in configuration.nix and run `nixos-rebuild switch`',
   }
   const cure =
-    cures[id] || 'it needs glibc 2.28 or newer and libstdc++: install them, or use a Debian container'
+    cures[id] || 'it needs glibc 2.28 or newer, libstdc++ and libatomic: install them, or use a Debian container'
   return `${CANNOT_START} (${reason}); ${cure}`
 }
 

@@ -38,7 +38,7 @@ export class FakeBus {
       socket.write('OK 0123\r\n')
       let bytes = Buffer.alloc(0)
       let hasBegun = false
-      socket.on('data', more => {
+      socket.on('data', (more: Buffer) => {
         bytes = Buffer.concat([bytes, more])
         if (!hasBegun) bytes = bytes.subarray('BEGIN\r\n'.length)
         hasBegun = true

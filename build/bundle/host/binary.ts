@@ -20,7 +20,7 @@ import { steadyHeader } from './header.ts'
 import { trimIcuIn } from './icu.ts'
 import { type Library, librariesOf } from './notices.ts'
 import { pageInside, withoutDashboard } from './page.ts'
-import { pinnedNode } from './pinned.ts'
+import { librariesEnvironment, pinnedNode } from './pinned.ts'
 import { markModules, steadyBundle } from './steady.ts'
 
 export interface BinaryContext {
@@ -180,7 +180,7 @@ export async function bundleWithInputs(
       metafile: true,
       platform: 'node',
       format: 'cjs',
-      target: 'node24',
+      target: 'node26',
       // The loader compiles a bundle as a function, which has `require` but no `import()`.
       supported: { 'dynamic-import': false },
       minifyWhitespace: true,
@@ -242,7 +242,7 @@ async function runPacker(work: string, { tools, signal, arch = OWN_ARCH }: Binar
       JSON.stringify({ work, seaConfig: SEA_CONFIG, emulator: emulatorWords(tools.folder, arch) }),
     ],
     {
-      env: environment,
+      env: { ...environment, ...librariesEnvironment() },
       stdio: ['ignore', 'pipe', 'pipe'],
       signal,
       killSignal: 'SIGKILL',

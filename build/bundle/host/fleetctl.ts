@@ -9,9 +9,9 @@ import { pageInside } from './page.ts'
  */
 const PRELUDE = `#!/usr/bin/env node
 'use strict'
-if (parseInt(process.versions.node, 10) < 24) {
+if (parseInt(process.versions.node, 10) < 26) {
   const refuse = () => {
-    console.error('fleetctl needs Node 24 or newer, and this is ' + process.versions.node + '; install it from https://nodejs.org')
+    console.error('fleetctl needs Node 26 or newer, and this is ' + process.versions.node + '; install it from https://nodejs.org')
     process.exit(1)
   }
   let node

@@ -65,7 +65,7 @@ async function bundleHost(folder: string): Promise<string[]> {
       splitting: true,
       platform: 'node',
       format: 'esm',
-      target: 'node24',
+      target: 'node26',
       external: [...Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }), ...ABSENT],
       banner: { js: COMMONJS },
       metafile: true,

@@ -54,7 +54,7 @@ await sea.default(join(order.work, 'orlop.cjs'), {
   // pkg runs the given Node only if the target is said to be the host's. The architecture decides nothing else.
   targets: [
     {
-      nodeRange: 'node24',
+      nodeRange: 'node26',
       platform: 'linux',
       arch: ARCHITECTURES[OWN_ARCH].node as never,
       output: join(order.work, 'orlop'),

@@ -12,6 +12,7 @@ import type { Progress } from '#lib/progress.ts'
 import { pinnedPackage } from '../../bundle/host/locked.ts'
 import { fetchPinned, runNpm } from '../../node/host/npm.ts'
 import { BUNDLES, isPackage } from '../../place.ts'
+import { writeStarter } from './starter.ts'
 
 /** The archives by their names on the server. The same files give the same `hash`. */
 export type Archives = Record<string, { path: string; hash: string }>
@@ -19,9 +20,10 @@ export type Archives = Record<string, { path: string; hash: string }>
 /** `packProgram` fetches the pinned packages from npm, and packs this computer's Orlop. */
 export async function packProgram(
   work: string,
-  { root, progress }: { root: string; progress: Progress },
+  context: { root: string; progress: Progress },
   arch: Arch = DEFAULT_ARCH,
 ): Promise<Archives> {
+  const { root, progress } = context
   const task = progress.begin("Fetching Linux's Node, and packing the builder")
   if (!isPackage) await runNpm(['run', 'prepare', '--prefix', root])
   const archives: Archives = {}
@@ -35,6 +37,9 @@ export async function packProgram(
   const names = ['package.json', BUNDLES, 'image', 'kernel-config']
   archives['orlop.tar'] = await packFiles(join(work, 'orlop.tar'), root, names)
   task.end()
+  const starter = join(work, 'starter')
+  await writeStarter(starter, context, arch)
+  archives['starter.tar'] = await packFiles(`${starter}.tar`, starter, (await readdir(starter)).sort())
   return archives
 }
 

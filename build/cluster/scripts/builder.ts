@@ -17,9 +17,24 @@ const UNIT = 'orlop-builder.service'
 const curl = sh`curl -sS --noproxy '*' --max-time 60`
 const REPORT_URL = `${ETCD}/v2/keys${REPORT_KEY}`
 
+/**
+ * `STARTER` runs the pinned Node, with the library that came along if the machine has none. It takes Node's place in
+ * node_modules, because that is the path which the unit of an older release starts.
+ */
+export const STARTER = `#!/bin/sh
+own=\${0%/bin/node}
+set -- "$own"/../orlop/node_modules/node-linux-*/bin/node "$@"
+"$1" --version > /dev/null 2>&1 || export LD_LIBRARY_PATH="$own"
+exec "$@"
+`
+
 /** It makes node_modules from the archives of `packProgram`, in the current folder. */
-export const UNPACK_PROGRAM: Code = sh`for archive in orlop.tar node-linux-*.tar openpgp.tar; do
+export const UNPACK_PROGRAM: Code = sh`for archive in orlop.tar node-linux-*.tar openpgp.tar starter.tar; do
   name=\${archive%.tar}
+  case $name in
+    node-*) name=orlop/node_modules/$name ;;
+    starter) name=node-linux-starter ;;
+  esac
   mkdir -p "node_modules/$name"
   tar -xf "$archive" -C "node_modules/$name" --strip-components 1 --no-same-owner
 done`

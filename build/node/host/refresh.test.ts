@@ -95,7 +95,7 @@ t.test('off asks nobody, and an invalid setting is named', async t => {
 
 t.test('an index that is missing, invalid or too large is named', async t => {
   const { trouble, mirror } = await start(t)
-  for (const text of ['<html>', '{}', '[]', '[null, 1, {"version":"v24.99.1/../x","security":true}]']) {
+  for (const text of ['<html>', '{}', '[]', '[null, 1, {"version":"v26.99.1/../x","security":true}]']) {
     mirror.files.set('/index.json', Buffer.from(text))
     t.equal(await trouble(), `/index.json: is not an index of Node's releases; ${AGAIN}`)
   }

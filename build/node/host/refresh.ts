@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { trimIcuIn } from '../../bundle/host/icu.ts'
-import { pinnedNode } from '../../bundle/host/pinned.ts'
+import { librariesEnvironment, pinnedNode } from '../../bundle/host/pinned.ts'
 import { RUNTIME_FLAGS } from '../../bundle/programs.ts'
 import type { LockedNode } from '../../deb/lock.ts'
 import { withoutPassword } from '../../deb/mirrors.ts'
@@ -103,7 +103,7 @@ async function tryNode(node: LockedNode, context: RefreshContext): Promise<void>
       file!,
       [...words, ...RUNTIME_FLAGS, '--print', 'process.version'],
       {
-        env: {},
+        env: librariesEnvironment(),
         signal: context.signal,
         timeout: START_MS_MAX,
         killSignal: 'SIGKILL',

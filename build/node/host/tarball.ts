@@ -15,7 +15,7 @@ import { fetchBounded } from './mirror.ts'
 
 /** The kind of cache entries that hold a release's tarball, by its hash. */
 const KIND = 'node'
-/** A tarball of Node 24 has about 60 MB, and its binary about 125 MB. */
+/** A tarball of Node 26 has under 100 MB, and its binary about 155 MB. */
 const TARBALL = { bytesMax: 200e6, msMax: 30 * 60_000 }
 const BINARY_BYTES_MAX = 400e6
 

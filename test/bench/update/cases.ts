@@ -29,7 +29,7 @@ const LOCK = 'image/packages.lock.json'
 const EARLIER = '20a4dda'
 const LATER = '2cebe10'
 /** The release of Node before the pinned one. */
-const NODE_BEFORE = '24.23.0'
+const NODE_BEFORE = '26.15.0'
 const run = promisify(execFile)
 
 /** Changes that are measured, in the order of the table. */

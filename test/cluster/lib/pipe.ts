@@ -35,7 +35,7 @@ export class Pipe {
     this.#source = source
     this.#sink = sink
     this.#way = way
-    source.on('data', chunk => this.#push(chunk))
+    source.on('data', (chunk: Buffer) => this.#push(chunk))
     source.on('end', () => {
       this.#hasEnded = true
       this.#push('end')

@@ -121,7 +121,7 @@ function exchange(url: URL, sent: Buffer): Promise<Buffer> {
     const socket = connect({ host: url.hostname, port: Number(url.port) })
     const chunks: Buffer[] = []
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error(`no answer within ${TIMEOUT_MS} ms`)))
-    socket.on('data', chunk => chunks.push(chunk))
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk))
     socket.on('error', error => (chunks.length > 0 ? resolve(Buffer.concat(chunks)) : reject(error)))
     socket.on('close', () => resolve(Buffer.concat(chunks)))
     socket.write(sent)

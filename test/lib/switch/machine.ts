@@ -19,7 +19,7 @@ export class Machine {
   private constructor(socket: Socket) {
     this.socket = socket
     socket.on('error', () => undefined)
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       this.#reader.push(chunk, frame => this.#got.push(Buffer.from(frame)))
       this.#wake()
     })

@@ -123,7 +123,8 @@ export class Ssh {
   connect(address: string): Duplex {
     const { file, args, env } = this.#withOptions('-W', address)
     const child = spawn(file, args, { cwd: this.#folder, env, stdio: ['pipe', 'pipe', 'ignore'] })
-    const connection = Duplex.from({ readable: child.stdout, writable: child.stdin })
+    // Node takes a pair of its own streams too, which its types leave out.
+    const connection = Duplex.from({ readable: child.stdout, writable: child.stdin } as never)
     child.on('error', error => connection.destroy(error))
     return connection.on('close', () => child.kill('SIGKILL'))
   }

@@ -48,7 +48,7 @@ export class QmpClient {
     this.#socket = socket
     this.#emitter.setMaxListeners(0)
     const splitter = new LineSplitter()
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       try {
         for (const line of splitter.push(chunk)) this.#receive(decodeMessage(line))
       } catch (error) {

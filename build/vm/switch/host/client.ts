@@ -31,7 +31,7 @@ export class SwitchClient {
     this.#socket = socket
     this.#timeoutMs = timeoutMs
     const reader = new LineReader(ANSWER_BYTES_MAX)
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       try {
         for (const line of reader.push(chunk)) this.#waiting.shift()?.resolve(JSON.parse(line))
       } catch (error) {

@@ -25,7 +25,7 @@ export class Link {
   constructor(socket: Socket, events: LinkEvents) {
     this.#socket = socket
     this.#events = events
-    socket.on('data', chunk => this.#receive(chunk))
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     // QEMU ends both ways at once, and a half-open connection is of no use.
     socket.on('end', () => this.close('the machine ended the connection'))
     socket.on('error', error => this.close(error.message))

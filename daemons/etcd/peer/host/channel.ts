@@ -255,7 +255,7 @@ export class Channel {
     this.#lastTickAt = 0 // The first tick counts as late, which starts the timeout.
     this.#connectedAt = env.now()
     const reader = new FrameReader(ANSWER_BYTES_MAX)
-    socket.on('data', bytes => this.#read(reader, bytes))
+    socket.on('data', (bytes: Buffer) => this.#read(reader, bytes))
     socket.on('drain', () => (this.#isFull = false))
     socket.on('end', () => socket.destroy())
     socket.on('close', () => this.#lost(socket))

@@ -33,7 +33,7 @@ export class Inbound {
     this.#owner = owner
     socket.setNoDelay(true)
     this.#cancelCheck = this.#checkLater()
-    socket.on('data', bytes => this.#read(bytes))
+    socket.on('data', (bytes: Buffer) => this.#read(bytes))
     socket.on('end', () => this.close())
     socket.on('close', () => {
       this.#cancelCheck()

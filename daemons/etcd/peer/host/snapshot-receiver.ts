@@ -44,7 +44,7 @@ export class SnapshotReceiver {
       // The member may take as long as it needs to make the snapshot durable. The sender has its own timeout.
       if (this.#state !== 'verdict') this.#fail(`no data for ${IDLE_MS_MAX} ms`)
     })
-    socket.on('data', bytes => this.#read(bytes))
+    socket.on('data', (bytes: Buffer) => this.#read(bytes))
     socket.on('end', () => this.#fail('the connection was closed'))
     socket.on('close', () => {
       this.#fail('the connection was lost')

@@ -72,7 +72,7 @@ export class SnapshotSender {
     this.#socket = socket
     const reader = new FrameReader(VERDICT_BYTES_MAX)
     socket.setTimeout(IDLE_MS_MAX, () => this.#finish(false, `no progress for ${IDLE_MS_MAX} ms`))
-    socket.on('data', bytes => this.#read(reader, bytes))
+    socket.on('data', (bytes: Buffer) => this.#read(reader, bytes))
     socket.on('drain', () => this.#pump())
     socket.on('end', () => this.#finish(false, 'the connection was closed'))
     socket.on('close', () => this.#finish(false, 'the connection was lost'))

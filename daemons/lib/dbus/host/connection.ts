@@ -73,7 +73,7 @@ export class BusConnection {
   private constructor(socket: Socket, isPeer: boolean, rest: Buffer) {
     this.#socket = socket
     this.isPeer = isPeer
-    socket.on('data', bytes => this.#receive(bytes))
+    socket.on('data', (bytes: Buffer) => this.#receive(bytes))
     socket.on('error', () => {}) // 'close' follows.
     socket.on('close', () => this.#closed('the connection to D-Bus was closed'))
     if (rest.length > 0) this.#receive(rest)
@@ -262,7 +262,7 @@ function greet(socket: Socket): Promise<Buffer> {
     socket.on('error', error => end(error))
     socket.on('close', () => end(new Error('closed during authentication')))
     socket.on('connect', () => socket.write(`\0AUTH EXTERNAL ${uid}\r\n`))
-    socket.on('data', bytes => {
+    socket.on('data', (bytes: Buffer) => {
       text = Buffer.concat([text, bytes])
       const line = text.indexOf('\r\n')
       if (line < 0) {

@@ -136,7 +136,7 @@ export class TlsAcceptor {
     socket.on('error', () => {}) // 'close' follows.
     socket.on('close', () => clearTimeout(timer))
     // Further input is discarded: closing at once would make the client lose the answer.
-    socket.once('data', first => {
+    socket.once('data', (first: Buffer) => {
       if (protocolOf(first) !== 'h2') socket.end(this.#http1Refusal(why))
       else setTimeout(() => socket.end(http2Refusal(certificateRefused(why))), HTTP2_REFUSAL_DELAY_MS).unref()
     })

@@ -269,7 +269,7 @@ export class HttpServer implements ConnectionOwner {
     visit.isSilent = true
     const onEnd = () => socket.destroy()
     socket.once('end', onEnd)
-    socket.once('data', bytes => {
+    socket.once('data', (bytes: Buffer) => {
       socket.off('end', onEnd)
       visit.isSilent = false
       if (bytes[0] !== TLS_HANDSHAKE) {

@@ -135,8 +135,8 @@ export class Way {
         from.on('close', () => to.destroy())
         from.on('end', () => to.end())
       }
-      socket.on('data', bytes => this.forward(bytes, onward, socket))
-      onward.on('data', bytes => socket.write(bytes))
+      socket.on('data', (bytes: Buffer) => this.forward(bytes, onward, socket))
+      onward.on('data', (bytes: Buffer) => socket.write(bytes))
     })
   }
 

@@ -15,9 +15,14 @@ import type { Site } from './site.ts'
 /** `buildOnServers` gives an operator a computer that cannot build, and the servers a mirror of the locked packages. */
 export async function buildOnServers(t: Test, site: Site, operator: Operator, arch?: Arch): Promise<void> {
   const mirror = `http://${await site.expose(await startMirror(t, arch))}`
+  // Only the servers reach that mirror, so the computer has its one package already.
+  const lock = await readLock(ROOT, { arch })
+  const cache = await Cache.open(join(operator.user.home, 'cache'))
+  const packages = lock.packages.filter(({ name }) => name === 'libatomic1')
+  await fetchPackages(packages, { cache, progress: silent, mirrors: supplyOf(ROOT, { progress: silent })(lock) })
   Object.assign(operator.env, {
     ORLOP_CANNOT_BUILD: 'this is a test',
-    ORLOP_CACHE: join(operator.user.home, 'cache'),
+    ORLOP_CACHE: cache.root,
     ORLOP_DEBIAN_MIRROR: mirror,
     ORLOP_DEBIAN_SECURITY_MIRROR: mirror,
     ORLOP_DEBIAN_SNAPSHOT: 'off',
