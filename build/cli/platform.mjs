@@ -78,7 +78,8 @@ export function adviseOnLibraries(reason, id) {
     nixos: 'set `programs.nix-ld.enable = true;` in configuration.nix and run `nixos-rebuild switch`',
   }
   const cure =
-    cures[id] || 'it needs glibc 2.28 or newer, libstdc++ and libatomic: install them, or use a Debian container'
+    cures[id] ||
+    'it needs glibc 2.28 or newer, libstdc++ and libatomic: install them, or use a Debian container'
   return `${CANNOT_START} (${reason}); ${cure}`
 }
 

@@ -14,10 +14,7 @@ export interface Route {
 
 /** `Sudo` says how a login becomes root. `free` is sudo without a password. */
 export type Sudo =
-  | { kind: 'none' }
-  | { kind: 'free' }
-  | { kind: 'doas' }
-  | { kind: 'password'; password: string }
+  { kind: 'none' } | { kind: 'free' } | { kind: 'doas' } | { kind: 'password'; password: string }
 
 /** The output of a script follows this line. A server's shell may greet before it. */
 export const BEGINNING = 'orlop-script-begins\n'

@@ -5,7 +5,7 @@ import { encodeCpio } from './cpio.ts'
 /** Reads an archive back, independently of the writer. */
 function decode(bytes: Buffer): { name: string; numbers: number[]; body: string }[] {
   const found = []
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     t.equal(bytes.toString('latin1', at, at + 6), '070701')
     const number = (index: number) =>
       Number.parseInt(bytes.toString('latin1', at + 6 + 8 * index, at + 14 + 8 * index), 16)

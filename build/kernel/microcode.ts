@@ -55,7 +55,7 @@ function filesOf(packages: readonly PackageContents[], pattern: RegExp): FileEnt
 function intelUpdates(file: FileEntry, content: Uint8Array): Buffer[] {
   const bytes = Buffer.from(content.buffer, content.byteOffset, content.length)
   const updates: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const hasHeader = at + INTEL_HEADER_BYTES <= bytes.length && bytes.readUInt32LE(at) === 1
     const size = hasHeader ? bytes.readUInt32LE(at + INTEL_SIZE_AT) || INTEL_SIZE_DEFAULT : 0
     if (size < INTEL_HEADER_BYTES || size % 16 !== 0 || at + size > bytes.length)

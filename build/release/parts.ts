@@ -23,7 +23,7 @@ export interface Frame extends BasePart {
 /** `listFrames` returns the zstd frames of a file that fit into a part, in their order. */
 export async function listFrames({ size, read }: Readable): Promise<Frame[]> {
   const frames: Frame[] = []
-  for (let start = 0; start < size; ) {
+  for (let start = 0; start < size;) {
     const window = await read(start, Math.min(size - start, WINDOW_BYTES + LIMITS.partBytes))
     let done = WINDOW_BYTES
     for (const { at, bytes, plain } of splitFrames(window)) {
@@ -53,7 +53,7 @@ export function partsOf(
   let [at, next] = [0, 0]
   for (const range of ranges) {
     const end = range.offset + range.length
-    for (at = Math.max(at, range.offset); at < end; ) {
+    for (at = Math.max(at, range.offset); at < end;) {
       while (next < changed.length && changed[next]!.offset + changed[next]!.length <= at) next++
       const frame = changed[next]
       const rawEnd = Math.min(end, at + RAW_BYTES_MAX, frame?.offset ?? end)

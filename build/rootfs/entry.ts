@@ -45,5 +45,4 @@ export interface DeviceEntry extends EntryAttributes {
 
 /** The bytes of a file: in memory, or a whole file on disk that nobody changes (a cache blob). */
 export type Content =
-  | { kind: 'bytes'; bytes: Uint8Array }
-  | { kind: 'blob'; path: string; size: number; sha256: string }
+  { kind: 'bytes'; bytes: Uint8Array } | { kind: 'blob'; path: string; size: number; sha256: string }

@@ -105,7 +105,7 @@ function expand(pattern: string): string[] {
 
 function globSource(pattern: string): string {
   let source = ''
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const piece = translate(pattern, at)
     source += piece.source
     at += piece.length

@@ -65,7 +65,7 @@ function issuerOf(certificate: Buffer): [Buffer, Buffer] {
 /** The elements in an element. */
 function childrenOf(whole: Buffer): Buffer[] {
   const children: Buffer[] = []
-  for (let at = contentOf(whole); at < whole.length; ) {
+  for (let at = contentOf(whole); at < whole.length;) {
     const rest = whole.subarray(at)
     const child = rest.subarray(0, contentOf(rest) + lengthOf(rest))
     children.push(child)

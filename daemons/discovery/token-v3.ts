@@ -70,7 +70,7 @@ export class V3Token {
     const from = waitIndex || this.#index + 1
     const made = size && [this.#directory(size), size].find(node => node.key === key)
     if (made !== undefined && made.createdIndex >= from) return this.#written(made)
-    for (let after = Math.min(Math.max(from - 1, size?.createdIndex ?? 1), this.#index); ; ) {
+    for (let after = Math.min(Math.max(from - 1, size?.createdIndex ?? 1), this.#index); ;) {
       try {
         const event = await this.#next(key, recursive, after)
         if (event.node.modifiedIndex >= from) return { ...event, index: this.#index }

@@ -122,7 +122,7 @@ function walk(words: readonly string[], commands: readonly Command[]) {
   const rest = [...words]
   let command: Command | undefined
   let wantsHelp = false
-  for (let level: readonly Command[] | undefined = commands; level && rest.length > 0 && !isFlag(rest[0]); ) {
+  for (let level: readonly Command[] | undefined = commands; level && rest.length > 0 && !isFlag(rest[0]);) {
     const word = rest.shift()!
     if (word === 'help' || word === 'h') {
       wantsHelp = true

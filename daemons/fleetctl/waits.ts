@@ -42,7 +42,7 @@ export async function waitAll(
   const late: Late[] = []
   const told = new Map<string, string>()
   const start = io.now()
-  for (let pending = [...names]; pending.length > 0; ) {
+  for (let pending = [...names]; pending.length > 0;) {
     const waitedMs = io.now() - start
     const view = await View.of(client, pending)
     const left: string[] = []

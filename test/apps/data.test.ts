@@ -116,7 +116,7 @@ t.test('a restore that fails at any step shows no part of a datum, and can be re
     syncBuiltinESMExports()
   })
   const seen = []
-  for (let hasFailed = true; hasFailed; ) {
+  for (let hasFailed = true; hasFailed;) {
     const two = await machineFor(t, 'two')
     const seed = await seedOn(two, one.archive)
     stepsLeft = seen.length

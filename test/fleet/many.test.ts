@@ -60,7 +60,7 @@ async function list(
 ): Promise<{ names: string[]; ms: number }> {
   const names: string[] = []
   const began = processorMs()
-  for (let token = ''; ; ) {
+  for (let token = ''; ;) {
     const query = new Query(token === '' ? '' : `nextPageToken=${token}`)
     const asked = { query, contentTypes: [], body: Buffer.alloc(0) }
     const { body } = await fleet.pass(answer({ kind }, asked, backend, LIMIT))

@@ -50,7 +50,7 @@ t.test('a state that systemd gave before a unit was started is not told as one o
     await f.clock.advance(afterMs)
     await f.setDesired(name, 'launched')
     const seen: string[] = []
-    for (const end = f.clock.now() + 8_000; f.clock.now() < end; ) {
+    for (const end = f.clock.now() + 8_000; f.clock.now() < end;) {
       const isLaunched = (await f.read(f.keys.jobKey(name, 'job-state'))) !== undefined
       const text = await states()
       const { activeState, agentState } = JSON.parse(text!) as { activeState: string; agentState: string }

@@ -7,7 +7,7 @@ const REGULAR_FILE = 0o100000
  */
 export function findEarlyFile(initrd: Buffer, path: string): { offset: number; bytes: Buffer } | undefined {
   const aligned = (offset: number): number => Math.ceil(offset / 4) * 4
-  for (let at = 0; at + HEADER_BYTES < initrd.length; ) {
+  for (let at = 0; at + HEADER_BYTES < initrd.length;) {
     if (initrd[at] === 0) {
       at += 4
       continue

@@ -172,7 +172,7 @@ export class MockKernel {
   #wg(words: string[]): void {
     const { peers } = this.held
     const link = this.#link
-    for (let key = ''; words.length > 0; ) {
+    for (let key = ''; words.length > 0;) {
       const word = words.shift()
       const value = word === 'remove' ? '' : words.shift()!
       if (word === 'listen-port') link.port = Number(value)

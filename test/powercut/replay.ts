@@ -32,7 +32,7 @@ export async function openLog(path: string): Promise<WriteLog> {
     if (head.entries > ENTRIES_MAX) throw new UserError(`${path}: ${head.entries} entries`)
     const { sectorSize } = head
     const entries: LoggedEntry[] = []
-    for (let at = sectorSize; entries.length < head.entries; ) {
+    for (let at = sectorSize; entries.length < head.entries;) {
       if (at + sectorSize > size)
         throw new UserError(`${path}: ends within entry ${entries.length} of ${head.entries}`)
       const entry = decodeEntry(await readExactly(file, at, ENTRY_BYTES), sectorSize)
@@ -213,7 +213,7 @@ async function copyRange(
 async function copyNonZero(source: FileHandle, target: FileHandle): Promise<Set<number>> {
   const blocks = new Set<number>()
   const buffer = Buffer.alloc(COPY_BYTES)
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const { bytesRead } = await source.read(buffer, 0, COPY_BYTES, at)
     if (bytesRead === 0) return blocks
     for (let start = 0; start < bytesRead; start += BLOCK_BYTES) {

@@ -17,7 +17,7 @@ export function programOf(text: string): string {
 export function stringsOf(text: string): { at: number; literal: string }[] {
   const [code, program] = [stripTypeScriptTypes(text), programOf(text)]
   const strings = []
-  for (let at = 0; at < code.length; ) {
+  for (let at = 0; at < code.length;) {
     const end = endOfQuiet(code, at, program.slice(0, at))
     if (end > at && code[at] !== '/') strings.push({ at, literal: code.slice(at, end) })
     at = Math.max(end, at + 1)

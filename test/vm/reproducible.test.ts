@@ -123,7 +123,7 @@ t.test('goes on to bytes that are identical to those of another place', async t 
 async function firstDifference(a: string, b: string): Promise<number> {
   const [one, two] = [await open(a), await open(b)]
   try {
-    for (let offset = 0; ; ) {
+    for (let offset = 0; ;) {
       const left = await one.read(Buffer.alloc(READ_BYTES), 0, READ_BYTES, offset)
       const right = await two.read(Buffer.alloc(READ_BYTES), 0, READ_BYTES, offset)
       const length = Math.min(left.bytesRead, right.bytesRead)

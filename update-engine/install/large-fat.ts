@@ -79,7 +79,7 @@ class Fat32 {
   file(first: number, size: number): Buffer[] {
     const runs: Extent[] = []
     let left = size
-    for (let cluster = first; left > 0 && cluster < LAST_IN_CHAIN.fat32; ) {
+    for (let cluster = first; left > 0 && cluster < LAST_IN_CHAIN.fat32;) {
       const offset = this.#data + (cluster - FIRST_CLUSTER) * this.#clusterBytes
       const bytes = Math.min(left, this.#clusterBytes)
       const run = runs.at(-1)

@@ -22,14 +22,7 @@ export interface Chooser {
 }
 
 export type Obstacle =
-  | 'current'
-  | 'pinned'
-  | 'revoked'
-  | 'rollback-index'
-  | 'floor'
-  | 'failed-before'
-  | 'left'
-  | 'wave'
+  'current' | 'pinned' | 'revoked' | 'rollback-index' | 'floor' | 'failed-before' | 'left' | 'wave'
 
 /** `Choice` holds the release to install, or the obstacle that blocks the highest release. */
 export type Choice = { offered: Offered } | { obstacle: Obstacle; version: string } | { obstacle: 'empty' }

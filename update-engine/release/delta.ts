@@ -62,7 +62,7 @@ export class Reader {
 export function applyDelta(target: Buffer, base: Base, streams: Streams<Reader>): void {
   const { runs, gaps, differences, literals } = streams
   // `shift` is the distance from a byte of the target to its source. It changes little from run to run.
-  for (let at = 0, shift = 0; at < target.length; ) {
+  for (let at = 0, shift = 0; at < target.length;) {
     const fresh = runs.number('the length of a literal', target.length - at)
     at += literals.bytes(fresh).copy(target, at)
     const copied = runs.number('the length of a run', target.length - at)

@@ -229,8 +229,7 @@ export interface StreamEvents {
 
 /** `POST /api/v1/groups/{id}/rollout`. An error is `{ error: sentence, field? }`. */
 export type RolloutCommand =
-  | { action: 'pause' | 'resume' | 'halt'; why?: string }
-  | { action: 'target'; version: string; why?: string }
+  { action: 'pause' | 'resume' | 'halt'; why?: string } | { action: 'target'; version: string; why?: string }
 
 /** The same route rolls a group back, by default to `Rollout.before`. */
 export interface BackCommand {

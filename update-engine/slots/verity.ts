@@ -24,7 +24,7 @@ export interface VerityParameters {
 /** Levels of hashes over `dataBlocks` blocks, from the leaves up, each in hash blocks; none over a single block. */
 function levelSizes(dataBlocks: number): number[] {
   const sizes: number[] = []
-  for (let count = dataBlocks; count > 1; ) {
+  for (let count = dataBlocks; count > 1;) {
     count = Math.ceil(count / HASHES_PER_BLOCK)
     sizes.push(count)
   }

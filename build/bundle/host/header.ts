@@ -74,7 +74,7 @@ async function findProgram(
   { offset, size }: Segment,
   path: string,
 ): Promise<{ headAt: number; from: number; size: number }> {
-  for (let at = offset; at < offset + size; ) {
+  for (let at = offset; at < offset + size;) {
     const head = await read(file, at, NOTE_HEAD + PROGRAM.length)
     const [nameLength, length] = [head.readUInt32LE(0), head.readUInt32LE(4)]
     const from = at + NOTE_HEAD + aligned(nameLength)

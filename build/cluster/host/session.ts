@@ -90,7 +90,7 @@ export async function until<T>(
   look: () => Promise<Look<T>>,
   late: (why: string) => Error,
 ): Promise<T> {
-  for (let endAt = performance.now() + limitMs; ; ) {
+  for (let endAt = performance.now() + limitMs; ;) {
     const beganAt = performance.now()
     const result = await look()
     if ('value' in result) return result.value

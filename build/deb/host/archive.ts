@@ -28,7 +28,7 @@ export async function openDeb(path: string): Promise<DebMembers> {
     throw new SyntaxError('it is not an ar archive')
   const members: ArMember[] = []
   // Content is padded to an even length.
-  for (let offset = AR_MAGIC.length; offset < size && members.length < MEMBERS_MAX; ) {
+  for (let offset = AR_MAGIC.length; offset < size && members.length < MEMBERS_MAX;) {
     const member = parseArHeader(await read(file, offset, AR_HEADER_BYTES), offset, size)
     members.push(member)
     offset = member.offset + member.size + (member.size % 2)

@@ -12,7 +12,7 @@ const ZEROS = Buffer.alloc(HOLE_BYTES)
 export async function copySparse(source: string, target: FileHandle, offset: number): Promise<void> {
   await using file = await open(source, 'r')
   const buffer = Buffer.alloc(CHUNK_BYTES)
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const { bytesRead } = await file.read(buffer, 0, CHUNK_BYTES, at)
     if (bytesRead === 0) return
     for (let start = 0; start < bytesRead; start += HOLE_BYTES) {

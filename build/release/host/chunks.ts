@@ -16,7 +16,7 @@ const READ_BYTES = 4 << 20
 export async function* readPieces(path: string, size: number): AsyncGenerator<Buffer> {
   await using file = await open(path, 'r')
   const buffer = Buffer.alloc(READ_BYTES)
-  for (let done = 0; done < size; ) {
+  for (let done = 0; done < size;) {
     const piece = buffer.subarray(0, Math.min(buffer.length, size - done))
     await readFully(file, piece, done, path)
     yield piece

@@ -35,7 +35,7 @@ t.test('random frames in random pieces', async t => {
     )
     const stream = Buffer.concat(sent.map(encodeFrame))
     const chunks: Buffer[] = []
-    for (let at = 0; at < stream.length; ) {
+    for (let at = 0; at < stream.length;) {
       const end = at + 1 + below(random, below(random, 3) === 0 ? 5 : 70_000)
       chunks.push(stream.subarray(at, end))
       at = end

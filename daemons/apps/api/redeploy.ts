@@ -21,8 +21,7 @@ import { failureOf, Refusal } from './refusal.ts'
 const TRIES_MAX = 3
 
 type Outcome =
-  | Exclude<RedeployAnswer, { kind: 'begun' }>
-  | { kind: 'begun'; plan: RedeployPlan; app: AppState }
+  Exclude<RedeployAnswer, { kind: 'begun' }> | { kind: 'begun'; plan: RedeployPlan; app: AppState }
 
 interface Found {
   images: Record<string, ImageFacts>

@@ -29,9 +29,7 @@ export interface Wipes {
 
 /** `Verdict` says what to do with a device. `why` explains a wipe that does not act, or a refusal. */
 export type Verdict =
-  | { action: 'make' | 'wipe' }
-  | { action: 'keep'; why?: string }
-  | { action: 'refuse'; why: string }
+  { action: 'make' | 'wipe' } | { action: 'keep'; why?: string } | { action: 'refuse'; why: string }
 
 /** A record is added only when an entry or a disk changes. */
 const WIPES_MAX = 1000

@@ -29,9 +29,7 @@ export interface Text {
 }
 
 export type Value =
-  | Text
-  | { kind: 'list'; items: Value[]; origin: Origin }
-  | { kind: 'map'; entries: Entry[]; origin: Origin }
+  Text | { kind: 'list'; items: Value[]; origin: Origin } | { kind: 'map'; entries: Entry[]; origin: Origin }
 
 /** A key, with `-` as `_`, and its value. */
 export interface Entry {

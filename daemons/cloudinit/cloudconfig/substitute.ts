@@ -125,7 +125,7 @@ function editsOf(text: string, values: Substitutes): Edit[] {
 /** The last replacement in a line that begins at or before a column of the result. */
 function editBefore(edits: readonly Edit[], line: number, column: number): Edit | undefined {
   let after = 0
-  for (let end = edits.length; after < end; ) {
+  for (let end = edits.length; after < end;) {
     const middle = (after + end) >> 1
     const one = edits[middle]!
     if (one.line < line || (one.line === line && one.result <= column)) after = middle + 1

@@ -235,13 +235,7 @@ export interface UnitStep extends Common {
 
 /** `Verb` names the command that a unit gets after all units are written. */
 export type Verb =
-  | 'start'
-  | 'stop'
-  | 'restart'
-  | 'reload'
-  | 'try-restart'
-  | 'reload-or-restart'
-  | 'reload-or-try-restart'
+  'start' | 'stop' | 'restart' | 'reload' | 'try-restart' | 'reload-or-restart' | 'reload-or-try-restart'
 
 export interface CommandStep extends Common {
   kind: 'command'

@@ -32,13 +32,7 @@ export function hasErrors(findings: readonly Finding[]): boolean {
 }
 
 export type Format =
-  | 'empty'
-  | 'script'
-  | 'cloud-config'
-  | 'ignition'
-  | 'butane'
-  | 'container-linux'
-  | 'unknown'
+  'empty' | 'script' | 'cloud-config' | 'ignition' | 'butane' | 'container-linux' | 'unknown'
 
 /** Values for `$private_ipv4` and its like, as far as they are known. */
 export interface Substitutes {

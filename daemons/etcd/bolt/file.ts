@@ -155,7 +155,7 @@ function elementsOf(page: Buffer): { elements: Element[] } | undefined {
   const count = countOf(page, LEAF_PAGE)
   if (count === undefined) return undefined
   const elements: Element[] = []
-  for (let end = elementAt(count); elements.length < count; ) {
+  for (let end = elementAt(count); elements.length < count;) {
     const at = elementAt(elements.length)
     const keyAt = at + page.readUInt32LE(at + LEAF.offset)
     const keyLength = page.readUInt32LE(at + LEAF.keyLength)

@@ -8,9 +8,7 @@ import { memberAt, type SameUrls, sameUrls } from './plan.ts'
  * that are lost. So it is removed, and added under a new id; each step can be repeated after an interrupted start.
  */
 export type RejoinStep =
-  | { kind: 'remove'; id: MemberId }
-  | { kind: 'add' }
-  | { kind: 'join'; self: ClusterMember }
+  { kind: 'remove'; id: MemberId } | { kind: 'add' } | { kind: 'join'; self: ClusterMember }
 
 /**
  * Decides what is next.

@@ -77,7 +77,7 @@ function* find(
   const wanted = wantedBy(request)
   const slots: Slot[] = []
   let count = 0
-  for (let from: Key | undefined = request.key; from !== undefined; ) {
+  for (let from: Key | undefined = request.key; from !== undefined;) {
     if (slots.length >= wanted && knownCount !== undefined) return { slots, count: knownCount }
     if (budget.isSpent) yield
     const { leaf, start, stop, next } = index.span(from, end)

@@ -24,7 +24,7 @@ export class Rewrite {
     const folder = this.#folder
     for (const source of this.sources) {
       let position = 0
-      for (let offset = SEGMENT_HEADER.length; offset < source.length; ) {
+      for (let offset = SEGMENT_HEADER.length; offset < source.length;) {
         const bytes = yield* source.read(offset, source.length, folder.limits.sliceBytes)
         const living = Buffer.allocUnsafe(bytes.length)
         let end = 0

@@ -29,7 +29,7 @@ export function* smallest<T>(
 function* merge<T>(left: T[], right: T[], count: number, order: Order<T>, budget: Budget): Sliced<T[]> {
   const merged: T[] = []
   const length = Math.min(count, left.length + right.length)
-  for (let l = 0, r = 0; merged.length < length; ) {
+  for (let l = 0, r = 0; merged.length < length;) {
     if (budget.isSpent) yield
     budget.visit(1)
     const isLeft = r === right.length || (l < left.length && order(left[l]!, right[r]!) <= 0)

@@ -109,7 +109,7 @@ export class State {
     }
     const slots: Slot[] = []
     const end = endOf(range)
-    for (let from: Key | undefined = range.key; from !== undefined; ) {
+    for (let from: Key | undefined = range.key; from !== undefined;) {
       const { leaf, start, stop, next } = this.index.span(from, end)
       for (let at = start; at < stop; at++)
         if (this.visible(leaf.heads[at]!, this.revision) !== NONE) slots.push(leaf.heads[at]!)

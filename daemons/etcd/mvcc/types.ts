@@ -120,9 +120,7 @@ export type KvResult = RangeResult | PutResult | DeleteResult | TxnResult
 
 /** Changes of leases and compactions result in `done`, and an alarm in the alarms that it raised or ended. */
 export type Result =
-  | KvResult
-  | { type: 'done'; revision: number }
-  | { type: 'alarm'; revision: number; alarms: Alarm[] }
+  KvResult | { type: 'done'; revision: number } | { type: 'alarm'; revision: number; alarms: Alarm[] }
 
 export interface Lease {
   readonly id: LeaseId

@@ -52,7 +52,7 @@ t.test('frames come out as they went in, wherever they are cut', t => {
     }
     const whole = Buffer.concat(pieces)
     const cuts: Buffer[] = []
-    for (let at = 0; at < whole.length; ) {
+    for (let at = 0; at < whole.length;) {
       const length = random() < 0.3 ? 1 : Math.ceil(random() ** 2 * 6000)
       cuts.push(whole.subarray(at, at + length))
       at += length

@@ -2,14 +2,7 @@ import { type Node, viewOfDirectory } from './node.ts'
 
 /** `Action` names the kind of an event, as it appears on the wire. */
 export type Action =
-  | 'get'
-  | 'set'
-  | 'create'
-  | 'update'
-  | 'delete'
-  | 'compareAndSwap'
-  | 'compareAndDelete'
-  | 'expire'
+  'get' | 'set' | 'create' | 'update' | 'delete' | 'compareAndSwap' | 'compareAndDelete' | 'expire'
 
 /** An `Event` is an immutable change of the store. It serves as the result, in the history and for watchers. */
 export class Event {

@@ -32,7 +32,7 @@ export class Form {
  */
 export function readForm(form: Form, text: string): StoreError | undefined {
   if (text.includes(';')) return new StoreError(INVALID_FORM, 'invalid semicolon separator in query', 0)
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     let end = text.indexOf('&', start)
     if (end < 0) end = text.length
     let equals = text.indexOf('=', start)

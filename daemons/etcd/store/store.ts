@@ -164,7 +164,7 @@ export class Store {
   }
 
   #replay(watcher: Watcher, first: Event | StoreError | undefined): void {
-    for (let event = first; event instanceof Event; ) {
+    for (let event = first; event instanceof Event;) {
       watcher.offer(event)
       if (!watcher.stream) {
         watcher.closed = true

@@ -42,7 +42,7 @@ export class Tree {
   /** `explain` says why `find` found nothing: the first element that is missing, or the file that is in the way. */
   explain(path: string, index: number): StoreError {
     let node = this.root
-    for (let start = 1; ; ) {
+    for (let start = 1; ;) {
       const end = path.indexOf('/', start)
       const to = end < 0 ? path.length : end
       const child = node.children?.get(path.slice(start, to))

@@ -13,7 +13,7 @@ export function hexOf(bytes: Uint8Array): string {
 export function quoteBytes(bytes: Uint8Array): string {
   if (isUtf8(bytes)) return quote(textOf(bytes))
   let text = ''
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     let size = 1
     while (size <= UTF8_BYTES_MAX && !isUtf8(bytes.subarray(at, at + size))) size++
     const isChar = size <= UTF8_BYTES_MAX

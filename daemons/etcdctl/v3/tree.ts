@@ -23,7 +23,7 @@ export function findCommand<T extends Topic>(
 ): Found<T> {
   const path: T[] = []
   const rest = [...line]
-  for (let level: readonly T[] | undefined = top; level !== undefined; ) {
+  for (let level: readonly T[] | undefined = top; level !== undefined;) {
     const at = firstOperand(rest, [...globals, ...level.flatMap(flagsBelow)])
     const word = rest[at]
     if (word === undefined) break

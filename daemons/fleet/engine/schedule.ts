@@ -97,7 +97,7 @@ function reasonToGo(unit: ScheduleUnit, station: Station | undefined): string | 
 /** `dropLonely` unschedules units whose peers are elsewhere. It repeats, since others may depend on those units. */
 function dropLonely({ decisions, board }: Plan, units: Units, names: readonly string[]): void {
   const asking = names.filter(name => units.get(name)!.requirements.peers.length > 0)
-  for (let changed = true; changed; ) {
+  for (let changed = true; changed;) {
     changed = false
     for (const name of asking) {
       const station = board.placeOf(name)

@@ -105,7 +105,7 @@ export class Mirror {
   /** Follows the directory until the signal ends it. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log, directory } = this.#options
-    for (let pause = RETRY_MS_MIN; !signal.aborted; ) {
+    for (let pause = RETRY_MS_MIN; !signal.aborted;) {
       this.#watching = new AbortController()
       try {
         await this.#read(AbortSignal.any([signal, this.#watching.signal]))

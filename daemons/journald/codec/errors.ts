@@ -8,12 +8,7 @@
  * - `unreadable`: the system does not let it be read
  */
 export type JournalErrorCode =
-  | 'not-journal'
-  | 'unsupported'
-  | 'corrupt'
-  | 'truncated'
-  | 'too-large'
-  | 'unreadable'
+  'not-journal' | 'unsupported' | 'corrupt' | 'truncated' | 'too-large' | 'unreadable'
 
 /** A failure that the contents of a journal cause; one line that says what and where. */
 export class JournalError extends Error {

@@ -188,7 +188,7 @@ export class JournalFile {
 
   /** The values of a field, the newest first. */
   async *values(name: string): AsyncGenerator<Buffer> {
-    for (let offset = await this.#newestData(name); offset !== 0; ) {
+    for (let offset = await this.#newestData(name); offset !== 0;) {
       yield (await this.field(offset)).value
       const { nextFieldOffset } = await this.dataHead(offset)
       // A new DATA is put at the head of its field's list, so this holds, and ends every walk.

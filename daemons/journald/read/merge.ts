@@ -174,7 +174,7 @@ export class Merge {
   /** Finds the next entry of a file that is really beyond the last one that was given. */
   async #advance(reader: Reader): Promise<void> {
     if (reader.candidate !== undefined && (await this.#isNew(reader))) return
-    for (let damaged = 0; !reader.isAtEnd; ) {
+    for (let damaged = 0; !reader.isAtEnd;) {
       const offset = await this.#nextOffset(reader)
       reader.candidate = undefined
       if (offset === 0) {

@@ -1,13 +1,6 @@
 /** The phases of an app: docs/protocols/apps-rollout.md, "Phases". */
 export type Phase =
-  | 'preparing'
-  | 'rolling'
-  | 'watching'
-  | 'returning'
-  | 'running'
-  | 'failed'
-  | 'removing'
-  | 'removed'
+  'preparing' | 'rolling' | 'watching' | 'returning' | 'running' | 'failed' | 'removing' | 'removed'
 
 /** `Head` is all of an app's state that changes. It is written only with the index at which it was read. */
 export interface Head {

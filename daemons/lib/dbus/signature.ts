@@ -24,7 +24,7 @@ export function parseSignature(signature: string): readonly Type[] {
   if (found !== undefined) return found
   if (signature.length > SIGNATURE_CHARS_MAX) throw new DBusFormatError('the signature is too long')
   const types: Type[] = []
-  for (let at = 0; at < signature.length; ) {
+  for (let at = 0; at < signature.length;) {
     const { type, end } = parseOne(signature, at, 0)
     types.push(type)
     at = end

@@ -109,7 +109,7 @@ export class Outbox {
   /** `moveTo` copies the next `count` bytes into `target`, and forgets them. */
   moveTo(target: Uint8Array, at: number, count: number, tally: Tally): void {
     this.length -= count
-    for (const end = at + count; at < end; ) {
+    for (const end = at + count; at < end;) {
       const { own, shared, next } = this.#first!
       const size = PREFIX_BYTES + own.length + shared.length
       const taken = Math.min(size - this.#offset, end - at)

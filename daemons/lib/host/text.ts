@@ -26,7 +26,7 @@ export async function readBounded(path: string, options: TextOptions = {}): Prom
   const { place = path, bytesMax = TEXT_BYTES_MAX } = options
   await using file = await open(path, 'r')
   const pieces: Buffer[] = []
-  for (let total = 0; total <= bytesMax; ) {
+  for (let total = 0; total <= bytesMax;) {
     const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(PIECE_BYTES)).catch((cause: unknown) => {
       // The error of a read has no path.
       if (errorCode(cause) === 'EISDIR')

@@ -79,7 +79,7 @@ export function decodeUtf8(bytes: Buffer): string {
   const text = bytes.toString('utf8')
   if (!text.includes(REPLACEMENT)) return text
   let out = ''
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = sizeOfCharacter(bytes, at)
     out += size === 0 ? REPLACEMENT : bytes.toString('utf8', at, at + size)
     at += Math.max(size, 1)

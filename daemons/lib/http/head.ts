@@ -119,7 +119,7 @@ function parseHeaders(
 ): Refusal | undefined {
   let seen = 0
   let count = 0
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     if (++count > countMax) return new Refusal(431, 'too many headers')
     const colon = endOfName(bytes, at)
     if (colon < 0) return malformed('invalid header name')
@@ -219,7 +219,7 @@ function readLength(bytes: Buffer, start: number, end: number): number {
 
 function readConnection(bytes: Buffer, start: number, end: number): number {
   let said = 0
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     let next = at
     while (next < end && bytes[next] !== COMMA) next++
     let last = next
@@ -234,7 +234,7 @@ function readConnection(bytes: Buffer, start: number, end: number): number {
 
 /** `areHeaders` tells whether lines from `start` up to the empty one at `end` could be headers: how trailers are judged. */
 export function areHeaders(bytes: Buffer, start: number, end: number): boolean {
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const colon = endOfName(bytes, at)
     const lineEnd = colon < 0 ? -1 : endOfValue(bytes, colon + 1)
     if (lineEnd < 0) return false

@@ -227,7 +227,7 @@ t.test('garbage is refused or waited on, and any cut of it gives the same', t =>
     }
     const all = bytes(text)
     const parts: Buffer[] = []
-    for (let at = 0; at < all.length; ) {
+    for (let at = 0; at < all.length;) {
       const size = 1 + below(20)
       parts.push(Buffer.from(all.subarray(at, at + size)))
       at += size

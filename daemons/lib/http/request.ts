@@ -92,7 +92,7 @@ export class Request {
    */
   header(name: string): string | undefined {
     const bytes = this.#head
-    for (let at = this.#headStart; at < this.#headEnd; ) {
+    for (let at = this.#headStart; at < this.#headEnd;) {
       let colon = at
       while (bytes[colon] !== COLON) colon++
       const end = endOfLine(bytes, colon)
@@ -106,7 +106,7 @@ export class Request {
   headers(): [name: string, value: string][] {
     const all: [string, string][] = []
     const bytes = this.#head
-    for (let at = this.#headStart; at < this.#headEnd; ) {
+    for (let at = this.#headStart; at < this.#headEnd;) {
       let colon = at
       while (bytes[colon] !== COLON) colon++
       const end = endOfLine(bytes, colon)

@@ -42,7 +42,7 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
   const lengthMax = Math.floor(bitCount / BITS_MIN)
   const text = lengthMax <= scratch.length ? scratch : Buffer.allocUnsafe(lengthMax)
   let length = 0
-  for (let bit = 0; bit < bitCount; ) {
+  for (let bit = 0; bit < bitCount;) {
     const at = start + (bit >> 3)
     const pair = (bytes[at]! << 8) | (at + 1 < end ? bytes[at + 1]! : 0xff)
     const next = (pair >> (8 - (bit & 7))) & 0xff

@@ -32,7 +32,7 @@ export class Standstill implements Disposable {
 
   async #watch(limitMs: number, measure: (() => Promise<number>) | undefined): Promise<void> {
     const { signal } = this.#disposed
-    for (let last = 0; this.#clock.now() - this.#progressAt < limitMs; ) {
+    for (let last = 0; this.#clock.now() - this.#progressAt < limitMs;) {
       await this.#clock.sleep(limitMs / LOOKS, signal)
       if (signal.aborted) return
       const amount = (await measure?.().catch(() => last)) ?? last

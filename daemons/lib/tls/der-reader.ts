@@ -15,7 +15,7 @@ const LONG_FORM = 0x80
  */
 export function elementsOf(bytes: Buffer): DerElement[] {
   const elements: DerElement[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes.readUInt8(at + 1)
     const lengthBytes = first < LONG_FORM ? 0 : first - LONG_FORM
     if (first === LONG_FORM || lengthBytes > LENGTH_BYTES_MAX) throw new RangeError('a length is invalid')

@@ -67,7 +67,7 @@ async function leave(
   say: (line: string) => void,
 ): Promise<void> {
   const drain = new Drain(apps, () => clock.now())
-  for (let said = '', isOver = !drains; !isOver; ) {
+  for (let said = '', isOver = !drains; !isOver;) {
     const look = await drain.look()
     if (look.line !== said) say(look.line)
     said = look.line

@@ -92,7 +92,7 @@ export class Loop {
 
   async #run(): Promise<void> {
     await undefined // The rest of this turn's inputs join the batch.
-    for (let retryMs = RETRY_MS; this.#hasWork; ) {
+    for (let retryMs = RETRY_MS; this.#hasWork;) {
       const count = this.#outward.length
       // A full disk must not keep a removed machine in, so the apply does not depend on the save.
       const failures = (await this.#commit()).filter(failure => failure !== undefined)

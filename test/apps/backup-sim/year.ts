@@ -50,7 +50,7 @@ class Year {
     const [world, random] = [this.#world, this.#random]
     this.#hasOffsite = random.chance(0.7)
     this.#real = await world.addCluster(random.pick([1, 2, 3, 3])).deploy({ hasOffsite: this.#hasOffsite })
-    for (const endAt = trueNow() + days * DAY; trueNow() < endAt && world.violations.length === 0; ) {
+    for (const endAt = trueNow() + days * DAY; trueNow() < endAt && world.violations.length === 0;) {
       await this.#live(random.pick(GAPS))
       if (random.chance(EVENT_CHANCE)) await random.pick([...this.#faults, ...this.#deeds])()
     }

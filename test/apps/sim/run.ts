@@ -151,7 +151,7 @@ class Run {
   /** Lets time pass until the condition holds. Returns false after `maxMs`, or after a finding. */
   async #until(holds: () => boolean, maxMs: number): Promise<boolean> {
     const world = this.#world
-    for (const end = world.now + maxMs; !holds(); ) {
+    for (const end = world.now + maxMs; !holds();) {
       if (world.now >= end || this.#judge.finding !== undefined) return false
       await world.fleet.clock.advance(SECOND_MS)
       await this.#nemesis.tick()

@@ -22,7 +22,7 @@ export async function segmentsOf(member: Member): Promise<string[]> {
 export async function framesOf(path: string): Promise<FramePlace[]> {
   const bytes = await readFile(path)
   const frames: FramePlace[] = []
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const header = readHeader(bytes, offset)
     if (header === undefined) return frames
     const length = frameBytes(header.bodyBytes)

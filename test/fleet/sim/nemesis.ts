@@ -201,7 +201,7 @@ export class Nemesis implements Weather {
   /** `#pass` lets time pass, in which faults end and no new ones begin. */
   async #pass(ms: number): Promise<void> {
     const { clock } = this.parts.fleet
-    for (const end = clock.now() + ms; clock.now() < end; ) {
+    for (const end = clock.now() + ms; clock.now() < end;) {
       await clock.advance(Math.min(1_000, end - clock.now()))
       await this.tick()
       this.lookout.tick()

@@ -222,7 +222,7 @@ class FleetRun {
   /** Lets time pass until there are no mistakes; gives those that are left. */
   async #until(mistakes: () => string[], maxMs: number): Promise<string[]> {
     const { clock } = this.#fleet
-    for (const end = clock.now() + maxMs; clock.now() < end && this.#found() === undefined; ) {
+    for (const end = clock.now() + maxMs; clock.now() < end && this.#found() === undefined;) {
       if (mistakes().length === 0) return []
       await this.#pass(SECOND_MS)
     }
@@ -315,7 +315,7 @@ class FleetRun {
 
   async #pass(ms: number): Promise<void> {
     const { clock } = this.#fleet
-    for (const end = clock.now() + ms; clock.now() < end && this.#found() === undefined; ) {
+    for (const end = clock.now() + ms; clock.now() < end && this.#found() === undefined;) {
       await clock.advance(Math.min(SECOND_MS, end - clock.now()))
       await this.#nemesis.tick()
       this.#lookout.tick()

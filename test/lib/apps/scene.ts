@@ -110,7 +110,7 @@ export class Scene {
   /** Decides until nothing is left to do within `ms`. */
   settle(ms = 20_000, tickMs = 1_000): string {
     const log: string[] = []
-    for (const end = this.now + ms; this.app !== undefined && this.now <= end; ) {
+    for (const end = this.now + ms; this.app !== undefined && this.now <= end;) {
       if (this.#timers?.key !== Timers.keyOf(this.app)) this.#timers = new Timers(this.app, this.now)
       this.#timers.observe(this.app, this.view, this.now)
       const { head, steps, task, restarts = [], fetches = [] } = next(this.app, this.view, this.#timers)

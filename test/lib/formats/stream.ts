@@ -62,7 +62,7 @@ async function* readGrains(file: FileHandle, shape: Shape): AsyncGenerator<Grain
     [TYPES.footer, 1],
   ])
   let last = -1
-  for (let at = shape.start; ; ) {
+  for (let at = shape.start; ;) {
     const marker = await readExactly(file, at * SECTOR, MARKER_BYTES + 4)
     const length = marker.readUInt32LE(8)
     if (length === 0) {

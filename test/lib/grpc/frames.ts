@@ -68,7 +68,7 @@ export function unary(id: number, method: string, body: string | Uint8Array, mor
 /** `cutFrames` returns the complete frames at the start of `bytes`. */
 export function cutFrames(bytes: Buffer): Frame[] {
   const frames: Frame[] = []
-  for (let at = 0; at + 9 <= bytes.length; ) {
+  for (let at = 0; at + 9 <= bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3)
     if (end > bytes.length) break
     const payload = bytes.subarray(at + 9, end)
@@ -81,7 +81,7 @@ export function cutFrames(bytes: Buffer): Frame[] {
 /** `cutMessages` returns the bodies of the complete messages at the start of `bytes`. */
 export function cutMessages(bytes: Buffer): Buffer[] {
   const messages: Buffer[] = []
-  for (let at = 0; at + 5 <= bytes.length; ) {
+  for (let at = 0; at + 5 <= bytes.length;) {
     const end = at + 5 + bytes.readUInt32BE(at + 1)
     if (end > bytes.length) break
     messages.push(bytes.subarray(at + 5, end))

@@ -59,7 +59,7 @@ export class Content {
   read(offset: number, length: number): Uint8Array {
     const end = Math.min(this.length, offset + length)
     const bytes = new Uint8Array(Math.max(0, end - offset))
-    for (let at = offset; at < end; ) {
+    for (let at = offset; at < end;) {
       const sector = Math.floor(at / SECTOR_BYTES)
       const from = at - sector * SECTOR_BYTES
       const count = Math.min(SECTOR_BYTES - from, end - at)
@@ -80,7 +80,7 @@ export class Content {
 
   write(offset: number, bytes: Uint8Array): void {
     this.generation += 1
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const sector = Math.floor((offset + at) / SECTOR_BYTES)
       const from = offset + at - sector * SECTOR_BYTES
       const count = Math.min(SECTOR_BYTES - from, bytes.length - at)

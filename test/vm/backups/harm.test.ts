@@ -116,7 +116,7 @@ await t.test(
       },
       async 'a migration of eleven minutes is not ended'(t) {
         let shown = ''
-        for (let phase = 'rolling'; ['preparing', 'rolling', 'watching'].includes(phase); ) {
+        for (let phase = 'rolling'; ['preparing', 'rolling', 'watching'].includes(phase);) {
           const last = await lab.said('apps', 'schema')
           if (/running for 10 minutes/.test(last)) shown = last
           ;({ phase } = JSON.parse(await lab.said('apps', '--json', 'schema')))

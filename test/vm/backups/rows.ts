@@ -59,7 +59,7 @@ export class Writer {
   }
 
   async more(rows: number): Promise<void> {
-    for (const wanted = this.acknowledged + rows; this.acknowledged < wanted; ) await pause(100)
+    for (const wanted = this.acknowledged + rows; this.acknowledged < wanted;) await pause(100)
   }
 
   async stop(): Promise<void> {

@@ -8,7 +8,7 @@ const READ_BYTES = 1 << 20
 export async function hashRange(file: FileHandle, range: { offset: number; bytes: number }, salt: string) {
   const hasher = new VerityHasher(salt)
   const buffer = Buffer.alloc(READ_BYTES)
-  for (let done = 0; done < range.bytes; ) {
+  for (let done = 0; done < range.bytes;) {
     const wanted = Math.min(buffer.length, range.bytes - done)
     await readFully(file, buffer.subarray(0, wanted), range.offset + done)
     hasher.update(buffer.subarray(0, wanted))

@@ -54,7 +54,7 @@ export async function untilPassed(start: Start, signal: AbortSignal): Promise<vo
   const { docker, mesh, clock, name, progress, news = new Wakeup() } = start
   const ports = new Ports(start)
   const begunAt = clock.now()
-  for (let isUndrained = false, unhealthy = 0; ; ) {
+  for (let isUndrained = false, unhealthy = 0; ;) {
     signal.throwIfAborted()
     const details = await docker.inspectContainer(name)
     const verdict = verdictOf(details?.State)

@@ -101,7 +101,7 @@ export class Units {
    */
   async command(steps: readonly CommandStep[]): Promise<string[]> {
     const problems: string[] = []
-    for (let from = 0; from < steps.length; ) {
+    for (let from = 0; from < steps.length;) {
       const { verb } = steps[from]!
       let to = from
       while (steps[to]?.verb === verb) to++

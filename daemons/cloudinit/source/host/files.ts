@@ -24,7 +24,7 @@ export async function readBounded(path: string, bytesMax: number, shown = path):
   if (!(await file.stat()).isFile()) throw new UserError(`${shown}: is not a regular file`)
   // The kernel does not know the length of its own files beforehand.
   const parts: Buffer[] = []
-  for (let length = 0; ; ) {
+  for (let length = 0; ;) {
     const part = Buffer.allocUnsafe(PART_BYTES)
     const { bytesRead } = await file.read(part, 0, PART_BYTES)
     if (bytesRead === 0) return Buffer.concat(parts)

@@ -5,8 +5,7 @@ const REVISION_INTERVAL_MS = 300_000
 
 /** `AutoCompaction` says how much history is kept: that of a period, or a number of revisions. */
 export type AutoCompaction =
-  | { mode: 'periodic'; retentionMs: number }
-  | { mode: 'revision'; revisions: number }
+  { mode: 'periodic'; retentionMs: number } | { mode: 'revision'; revisions: number }
 
 /** `Compactor` says when to compact, and to which revision. Every member keeps one, so that a new leader can go on. */
 export class Compactor {

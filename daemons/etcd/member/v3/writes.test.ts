@@ -153,7 +153,7 @@ t.test('the deletes that a compaction keeps cannot hold the store at its quota',
     world.answer(done => node.member!.v3.store.defragment(done))
     disarm()
   }
-  for (let at = 100; world.change(node, put(`k${at}`, '')) !== ERRORS.noSpace; ) at += 1
+  for (let at = 100; world.change(node, put(`k${at}`, '')) !== ERRORS.noSpace;) at += 1
   world.change(node, deleteAll)
   shrink()
   t.match(

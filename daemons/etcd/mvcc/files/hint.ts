@@ -20,7 +20,7 @@ export function deservesHint(segment: Segment, bytesMin: number): boolean {
 export function* writeHint(folder: Folder, segment: Segment): Task {
   const hint = Buffer.allocUnsafeSlow(AT.heads + segment.headBytes)
   let end = AT.heads
-  for (let offset = SEGMENT_HEADER.length; offset < segment.length; ) {
+  for (let offset = SEGMENT_HEADER.length; offset < segment.length;) {
     const bytes = yield* segment.read(offset, segment.length, folder.limits.sliceBytes)
     for (let at = 0; at < bytes.length; at += sizeAt(bytes, at))
       end += bytes.copy(hint, end, at, at + headBytesAt(bytes, at))

@@ -26,8 +26,7 @@ export interface DialFailure {
 
 /** `Dialled` is a failure, or a connection with the bytes after the response, and the peer's run id and version. */
 export type Dialled =
-  | { socket: Socket; rest: Buffer; run: string | undefined; version?: string | undefined }
-  | DialFailure
+  { socket: Socket; rest: Buffer; run: string | undefined; version?: string | undefined } | DialFailure
 
 /** `dial` connects and greets. It calls `done` once, in a later turn, unless the returned function cancels it. */
 export function dial({ url, path, greeting, tls }: Dial, done: (dialled: Dialled) => void): () => void {

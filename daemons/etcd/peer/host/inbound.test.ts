@@ -20,7 +20,7 @@ function openStream() {
   const owner = { env: { setTimer }, receivedBytes: () => {} } as unknown as ConnectionOwner
   const inbound = new Inbound('a', socket as unknown as Socket, Buffer.alloc(0), owner, () => {})
   const pass = (ms: number) => {
-    for (const endMs = nowMs + ms; nowMs < endMs; ) {
+    for (const endMs = nowMs + ms; nowMs < endMs;) {
       nowMs += 100
       for (const timer of [...timers]) if (timer.atMs <= nowMs && timers.delete(timer)) timer.callback()
     }

@@ -18,8 +18,7 @@ import { openCall, report } from './run.ts'
 
 /** `Finding` says what v3 knows of a key. `absent` is a server without v3, or none. */
 export type Finding =
-  | { is: 'found' | 'missing' | 'absent' }
-  | { is: 'failed'; error: unknown; reason: string }
+  { is: 'found' | 'missing' | 'absent' } | { is: 'failed'; error: unknown; reason: string }
 
 /** `Beside` asks each endpoint once, and turns errors into findings. */
 export class Beside {

@@ -46,7 +46,7 @@ export async function drain(context: Context, appd: Appd): Promise<number> {
     if (what !== waiting) io.err(linesText([`waiting for ${what}`]))
     waiting = what
   }
-  for (let isDone = !hasApps; !isDone && !late.aborted; ) {
+  for (let isDone = !hasApps; !isDone && !late.aborted;) {
     isDone = await appd.lines(path, {}, tell, late).then(
       () => true,
       error => (isPassing(error) ? io.sleep(LOOK_MS).then(() => false) : Promise.reject(error)),

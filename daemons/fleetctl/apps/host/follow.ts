@@ -47,7 +47,7 @@ export async function* changesOf(
 ): AsyncGenerator<AppBody | undefined> {
   let awaySince: number | undefined
   yield first
-  for (let { tag } = first; ; ) {
+  for (let { tag } = first; ;) {
     try {
       const app = await appd.app(first.name, tag)
       if (awaySince !== undefined) io.err('appd answers again\n')

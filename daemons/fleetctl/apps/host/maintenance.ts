@@ -41,7 +41,7 @@ export async function maintenance(context: Context, appd: Appd): Promise<number>
     if (!(await mayProceed(context, maintenancePlan(app, isOn, flags.text('page')), question))) return 0
     app = await send()
   }
-  for (const endAt = io.now() + FOLLOW_MS_MAX; app.laggingProxies !== undefined; ) {
+  for (const endAt = io.now() + FOLLOW_MS_MAX; app.laggingProxies !== undefined;) {
     if (io.now() > endAt)
       throw new Failure(
         `maintenance is ${verb}, but the proxy on ${app.laggingProxies.join(', ')} has not followed yet; see fleetctl apps ${name}`,

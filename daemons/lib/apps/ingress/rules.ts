@@ -114,7 +114,7 @@ export function withGuard(route: Route, guard: Guard, other: Route | undefined):
 export function circleFrom(start: Route, routes: readonly Route[]): string[] {
   const passed: Route[] = []
   // A redirect keeps the path, so a circle is found from that one of its routes which has the longest.
-  for (let route: Route | undefined = start; route?.redirect !== undefined; ) {
+  for (let route: Route | undefined = start; route?.redirect !== undefined;) {
     if (passed.includes(route)) return route === start ? [...passed, start].map(({ host }) => host) : []
     passed.push(route)
     route = routesAt(route.redirect.host, routes)

@@ -22,7 +22,7 @@ export async function callPatiently(
   waits: () => void = () => {},
 ): Promise<readonly DBusValue[]> {
   const endMs = performance.now() + msMax
-  for (let [lost, starting] = [0, 0]; ; ) {
+  for (let [lost, starting] = [0, 0]; ;) {
     try {
       return await bus.call(call, Math.max(1, Math.round(endMs - performance.now())))
     } catch (error) {

@@ -115,7 +115,7 @@ async function runAlone(
     await admitTunnel(tool)
     troubles.set('options', await writeDockerOptions({ root, tool }, holding, { mtu, dns: undefined }))
     await announce({ ...holding, mtu })
-    for (let mendAt = performance.now() + mendMs; !signal.aborted; ) {
+    for (let mendAt = performance.now() + mendMs; !signal.aborted;) {
       const hasChanged =
         index !== undefined && (await awaitChange(client.keys, holding, index, within(mendMs)))
       if (!hasChanged) await pause(retryMs, undefined, { signal })

@@ -33,7 +33,7 @@ class Lines {
 /** `keysAt` sums up all keys at a revision. */
 export async function keysAt(client: V3Client, revision: bigint) {
   const lines = new Lines()
-  for (let key = ZERO; ; ) {
+  for (let key = ZERO; ;) {
     const { kvs, more, header } = await client.call(KV.method.range, {
       key,
       rangeEnd: ZERO,

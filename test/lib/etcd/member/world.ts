@@ -146,7 +146,7 @@ export class World {
   }
 
   #runDisks(): void {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false
       for (const node of this.nodes.values()) while (node.disk.step()) isBusy = true
     }

@@ -34,7 +34,7 @@ export class WatchChecker {
   /** `events` takes one answer, with its fragments joined, and the revision of its header. */
   events(events: readonly WatchEvent[], revision: number): void {
     for (const event of events) this.#checkWanted(event)
-    for (let at = 0; at < events.length; ) {
+    for (let at = 0; at < events.length;) {
       const { modRevision } = events[at]!.kv
       const from = at
       while (events[at]?.kv.modRevision === modRevision) at += 1

@@ -19,7 +19,11 @@ export async function buildOnServers(t: Test, site: Site, operator: Operator, ar
   const lock = await readLock(ROOT, { arch })
   const cache = await Cache.open(join(operator.user.home, 'cache'))
   const packages = lock.packages.filter(({ name }) => name === 'libatomic1')
-  await fetchPackages(packages, { cache, progress: silent, mirrors: supplyOf(ROOT, { progress: silent })(lock) })
+  await fetchPackages(packages, {
+    cache,
+    progress: silent,
+    mirrors: supplyOf(ROOT, { progress: silent })(lock),
+  })
   Object.assign(operator.env, {
     ORLOP_CANNOT_BUILD: 'this is a test',
     ORLOP_CACHE: cache.root,

@@ -39,8 +39,7 @@ const FILES = {
 }
 
 export type Unpacked =
-  | { kind: 'unpacked'; root: string; version: string }
-  | { kind: 'missing'; reason: string }
+  { kind: 'unpacked'; root: string; version: string } | { kind: 'missing'; reason: string }
 
 /** `unpackVirtualBox` returns the root folder of VirtualBox and its programs, or why this host cannot have it. */
 export async function unpackVirtualBox({ cache, tools }: Laboratory): Promise<Unpacked> {

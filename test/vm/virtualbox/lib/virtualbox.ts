@@ -122,7 +122,7 @@ export class VirtualBox {
    */
   async untilMarker(name: string, file: string, kind: Marker['kind'], timeoutMs: number): Promise<Marker[]> {
     const begun = performance.now()
-    for (let told = 0; ; ) {
+    for (let told = 0; ;) {
       const end = await Promise.race([this.#started.get(name), sleep(LOOK_MS)])
       const text = plainText(await readFile(join(this.folder, file), 'utf8').catch(() => ''))
       const lines = text.split('\n').slice(0, -1)

@@ -80,7 +80,7 @@ async function makeMirror(call: Call): Promise<number> {
 async function copy(mirror: Mirror): Promise<bigint> {
   const { source, destination, range, signal } = mirror
   let { key } = range
-  for (let revision = 0n; ; ) {
+  for (let revision = 0n; ;) {
     const page = await source.call(KV.method.range, { ...range, key, revision, limit: PAGE_KEYS }, { signal })
     revision ||= page.header?.revision ?? 0n
     for (let at = 0; at < page.kvs.length; at += PUTS_MAX) {

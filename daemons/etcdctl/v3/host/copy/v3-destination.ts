@@ -179,7 +179,7 @@ export class V3Destination extends V3Source implements Destination {
 
   /** `#inTransactions` halves the parts until the server takes them. */
   async #inTransactions<T>(items: readonly T[], send: (part: readonly T[]) => Promise<void>): Promise<void> {
-    for (let at = 0; at < items.length; ) {
+    for (let at = 0; at < items.length;) {
       const part = items.slice(at, at + this.#operationsMax)
       try {
         await send(part)

@@ -83,7 +83,7 @@ export class V3Source implements Source {
     const revision = BigInt(at)
     if (path !== undefined) yield (await this.ask(KV.method.range, { key: keyOf(path), revision })).kvs
     let { key, rangeEnd } = prefixRange(keyOf(prefix))
-    for (let limit = PAGE_KEYS_FIRST; ; ) {
+    for (let limit = PAGE_KEYS_FIRST; ;) {
       const { kvs, more } = await this.ask(KV.method.range, { key, rangeEnd, revision, limit: BigInt(limit) })
       yield kvs
       if (!more) return

@@ -111,7 +111,7 @@ class Packer {
     if (stats.nlink > 1) this.#linked.set(inode, path)
     let isShort = false
     await this.#add({ ...item, type: 'file', size: stats.size }, async chunk => {
-      for (let at = 0; at < chunk.length && !isShort; ) {
+      for (let at = 0; at < chunk.length && !isShort;) {
         const { bytesRead } = await handle.read(chunk, at, chunk.length - at, null)
         isShort = bytesRead === 0
         at += bytesRead

@@ -124,7 +124,7 @@ export class SavedImage {
 }
 
 async function* chunksOf(file: FileHandle, { start, size }: Span): AsyncGenerator<Buffer> {
-  for (let done = 0; done < size; ) {
+  for (let done = 0; done < size;) {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, size - done))
     const { bytesRead } = await file.read(chunk, 0, chunk.length, start + done)
     if (bytesRead === 0) throw new Error('it is cut off')

@@ -212,7 +212,7 @@ export class V3Client {
   ): Promise<T> {
     const isAnonymous = this.#options.credentials === undefined || method === Auth.method.authenticate
     let last: CallError | undefined
-    for (let failures = 0, logins = 1; !signal.aborted; ) {
+    for (let failures = 0, logins = 1; !signal.aborted;) {
       const login = isAnonymous ? undefined : this.#currentToken()
       const token = login === undefined ? '' : await abortable(login, signal)
       const endpoint = this.#rotation.turn()[0]!

@@ -40,7 +40,7 @@ export async function* keepAlive(
   const either = AbortSignal.any([signal, client.closed])
   let ttlMs = firstWithinMs
   let renewedAt = performance.now()
-  for (let failures = 0; ; ) {
+  for (let failures = 0; ;) {
     // The server counts from a later moment than this, so the client is the first to give the lease up.
     const sentAt = performance.now()
     const leftMs = renewedAt + ttlMs - sentAt

@@ -33,7 +33,7 @@ export class BatchWriter {
     signal: AbortSignal | undefined,
     report: (write: Write, outcome: Outcome) => void,
   ): Promise<void> {
-    for (let at = 0, most = this.#writesMax; at < writes.length; ) {
+    for (let at = 0, most = this.#writesMax; at < writes.length;) {
       const batch = firstBatch(writes.slice(at, at + most))
       try {
         for (const [write, outcome] of await this.#settle(batch, signal)) report(write, outcome)

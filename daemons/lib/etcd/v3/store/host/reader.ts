@@ -56,7 +56,7 @@ async function readPages(
     return { action: 'get', node: { ...nodeOf(file), ...life }, prevNode: null, index }
   }
   const listing = new Listing(path, recursive)
-  for (let page = rangeIn(first, 1); ; ) {
+  for (let page = rangeIn(first, 1); ;) {
     for (const kv of page.kvs) listing.add(kv)
     if (!page.more) break
     const key = listing.after(page.kvs.at(-1)!.key)

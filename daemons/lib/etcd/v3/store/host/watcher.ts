@@ -89,7 +89,7 @@ export class PathWatcher implements KeyWatcher {
   }
 
   async #receive(signal: AbortSignal | undefined): Promise<void> {
-    for (let breaks = 0; this.#unread.length === 0; ) {
+    for (let breaks = 0; this.#unread.length === 0;) {
       if (this.#stream === undefined || this.#stream.ending.signal.aborted)
         this.#stream = await this.#open(signal)
       if (signal?.aborted) throw abortedError(signal)
