@@ -44,7 +44,7 @@ t.test('two proxies count across a reload, and raise one alert', { timeout: 5 * 
   const [first, second] = cluster.machines
   const [target, world] = [await freePort(), { status: 200 }]
   const web = createServer((_, response) => void setTimeout(() => response.writeHead(world.status).end(), 50))
-  web.listen(target, '127.0.1.1')
+  web.listen(target, '127.0.0.1')
   t.teardown(async () => {
     web.close().closeAllConnections()
     hooks.close()
@@ -56,7 +56,7 @@ t.test('two proxies count across a reload, and raise one alert', { timeout: 5 * 
   const isUp = one => proxies.visit('http://other.test/', one).then(Boolean, () => false)
   const figures = async () =>
     JSON.parse((await laptop.fleetctl('apps --json shop')).slice(2)).traffic.routes[0]
-  proxies.names.set('web.shop', ['127.0.1.1'])
+  proxies.names.set('web.shop', ['127.0.0.1'])
   await proxies.install()
   await laptop.write({ web: {} })
   await laptop.fleetctl(`deploy -y --route http://shop.test=web:${target}`)
