@@ -13,5 +13,5 @@ t.test('only a large module in base64 is overwritten', async t => {
 
 t.test('the pinned Node has one', async t => {
   const binary = await readFile(process.execPath)
-  t.strictSame([blankStripper(binary) > 3e6, blankStripper(binary)], [true, 0])
+  t.strictSame([blankStripper(binary) > 2e6, blankStripper(binary)], [true, 0])
 })

@@ -63,7 +63,7 @@ export const RESTART_LOSSES: readonly Mistake[] = [
     'stepOnStaleHead',
     LEADER,
     '/for each step/',
-    'app = await store.write(app.name, app, app.head)\n      await (step',
-    'await (step',
+    'app = await store.write(app.name, app, app.head)\n      const taken',
+    'const taken',
   ),
 ]

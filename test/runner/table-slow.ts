@@ -4,6 +4,7 @@ const SUBJECTS: Readonly<Record<string, readonly string[]>> = {
   'build/bundle/host/apart': ['build/bundle'],
   'build/cli/host/health': HOST,
   'build/cluster/host/ssh-keys': ['build/cluster'],
+  'build/cluster/host/starter': ['build/cluster'],
   'build/deb/host/fallback': ['build/deb'],
   'build/vm/switch/host/start': HOST,
   'test/etcd/which-api': V3,
