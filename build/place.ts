@@ -25,6 +25,8 @@ export const BUNDLES = 'dist'
 export const DAEMONS = 'daemons.json'
 /** Name of the file there that has `{ version, integrity }` by name for the npm packages that a build needs beside ours. */
 export const BUILD_PACKAGES = 'build-packages.json'
+/** The npm packages that a build imports and that are not bundled, with theirs. */
+export const BUILD_LIBRARIES: readonly string[] = ['openpgp', 'eckey-utils']
 
 /** True when running from the npm package. */
 export const isPackage: boolean = import.meta.filename.endsWith('.js')

@@ -6,7 +6,7 @@ import { build, type Plugin } from 'esbuild'
 import { ARCHS, nodePackage } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { commitLines, PACKED_COMMIT } from '../../host/commit.ts'
-import { BUILD_PACKAGES, BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
+import { BUILD_LIBRARIES, BUILD_PACKAGES, BUNDLES, DAEMONS, PROGRAMS, root } from '../../place.ts'
 import { parsePrograms } from '../programs.ts'
 import { threadInside } from '../thread.ts'
 import { httpWithoutFetch, VERBS_ENTRY, verbsApart } from '../verbs.ts'
@@ -23,7 +23,7 @@ const require = requireFrom(__filename)`
 /** Dependencies load these packages only for features that we do not use, so they are not installed. */
 const ABSENT = ['@aws-sdk/client-s3']
 /** The packages that a build needs beside ours. None has dependencies. */
-const FOR_BUILDS = [...ARCHS.map(nodePackage), 'openpgp']
+const FOR_BUILDS = [...ARCHS.map(nodePackage), ...BUILD_LIBRARIES]
 
 for (const folder of ['image', 'kernel-config']) await refuseLinks(folder)
 const out = join(root, BUNDLES)

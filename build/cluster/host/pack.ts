@@ -11,7 +11,7 @@ import { unlessAbsent } from '#lib/host/files.ts'
 import type { Progress } from '#lib/progress.ts'
 import { pinnedPackage } from '../../bundle/host/locked.ts'
 import { fetchPinned, runNpm } from '../../node/host/npm.ts'
-import { BUNDLES, isPackage } from '../../place.ts'
+import { BUILD_LIBRARIES, BUNDLES, isPackage } from '../../place.ts'
 import { writeStarter } from './starter.ts'
 
 /** The archives by their names on the server. The same files give the same `hash`. */
@@ -27,7 +27,7 @@ export async function packProgram(
   const task = progress.begin("Fetching Linux's Node, and packing the builder")
   if (!isPackage) await runNpm(['run', 'prepare', '--prefix', root])
   const archives: Archives = {}
-  for (const name of [nodePackage(arch), 'openpgp']) {
+  for (const name of [nodePackage(arch), ...BUILD_LIBRARIES]) {
     const pinned = await pinnedPackage(name)
     archives[`${name}.tar`] = {
       path: await fetchPinned(pinned, work),

@@ -29,7 +29,7 @@ exec "$@"
 `
 
 /** It makes node_modules from the archives of `packProgram`, in the current folder. */
-export const UNPACK_PROGRAM: Code = sh`for archive in orlop.tar node-linux-*.tar openpgp.tar starter.tar; do
+export const UNPACK_PROGRAM: Code = sh`for archive in orlop.tar node-linux-*.tar openpgp.tar eckey-utils.tar starter.tar; do
   name=\${archive%.tar}
   case $name in
     node-*) name=orlop/node_modules/$name ;;
