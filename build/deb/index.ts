@@ -68,8 +68,7 @@ export class PackageIndex {
       if (isTakenApart) this.#keepNewest(`${name}/${suite}`, entry)
       if (!isTaken || !this.#keepNewest(name, entry)) continue
       for (const provided of parseProvides(field(stanza, 'Provides'))) {
-        const providers = this.#providers.get(provided.name) ?? new Set()
-        this.#providers.set(provided.name, providers.add(name))
+        this.#providers.getOrInsert(provided.name, new Set()).add(name)
       }
     }
   }

@@ -4,8 +4,7 @@ const said = new WeakMap<Progress, Set<string>>()
 
 /** Gives a function that notes each line only once. A release reads the same files for its image and its extensions. */
 export function noteOnce(progress: Progress): (line: string) => void {
-  const lines = said.get(progress) ?? new Set()
-  said.set(progress, lines)
+  const lines = said.getOrInsert(progress, new Set())
   return line => {
     if (!lines.has(line)) progress.note(line)
     lines.add(line)

@@ -155,8 +155,6 @@ export class Tools {
   }
 
   #kind(relative: string): ProgramKind {
-    const kind = this.#kinds.get(relative) ?? programKind(readHead(this.path(relative)))
-    this.#kinds.set(relative, kind)
-    return kind
+    return this.#kinds.getOrInsertComputed(relative, () => programKind(readHead(this.path(relative))))
   }
 }

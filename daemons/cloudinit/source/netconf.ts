@@ -33,11 +33,7 @@ const WORD = /^[A-Za-z0-9+._-]{1,64}$/
 export function convertInterfaces(text: string, cards: readonly Card[] = []): Converted {
   const { stanzas, problems } = parseInterfaces(text)
   const interfaces = new Map<string, Interface>()
-  const get = (name: string) => {
-    const found = interfaces.get(name) ?? makeInterface(name, { name })
-    interfaces.set(name, found)
-    return found
-  }
+  const get = (name: string) => interfaces.getOrInsertComputed(name, () => makeInterface(name, { name }))
   const common = makeInterface('lo', {})
   for (const stanza of stanzas) {
     // Proxmox writes the name servers of all cards under the loopback.

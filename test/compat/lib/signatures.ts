@@ -94,7 +94,7 @@ function checksOf(kind: string, old: string, current: string): string[] {
 /** `tsc` writes a project file, and returns the compiler's errors for it. */
 async function tsc(project: string, options: object, files: object): Promise<string> {
   const compilerOptions = {
-    lib: ['es2025', 'dom'],
+    lib: ['es2025', 'es2026.collection', 'dom'],
     typeRoots: [join(ROOT, 'node_modules/@types')],
     ...options,
   }
