@@ -537,7 +537,7 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: APPS,
   },
-  ...['daily', 'differential', 'pulls', 'released', 'reserves', 'wordpress'].map(
+  ...['cancel', 'daily', 'differential', 'pulls', 'released', 'reserves', 'wordpress'].map(
     (name): Listed => ({
       path: `test/vm/apps/${name}.test.ts`,
       needs: 'machine',

@@ -29,7 +29,8 @@ await t.test('on an arm64 server', { timeout: 0 }, async t => {
         await ann.said('create', server.dest, '--quick', ...NO_BUILDER),
         /core-01: Composing the disk.*core-01: fetching the parts/s,
       )
-      t.strictSame(await namesIn(join(ann.env.ORLOP_CACHE, 'debs')), [], 'this computer has built nothing')
+      const debs = await namesIn(join(ann.env.ORLOP_CACHE, 'debs'))
+      t.equal(debs.length, 1, 'this computer has built nothing, and has only libatomic1')
       t.match(await ann.said('status'), /core-01 +203\.0\.113\.11 +healthy +member/)
       t.match(await ann.read('cluster/cluster.yml'), /^architecture: arm64$/m)
       t.match(
