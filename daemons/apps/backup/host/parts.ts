@@ -15,7 +15,7 @@ const NO_EXTENSION = "its data is not backed up. Add backup to coreos.extensions
 /** `openBackupParts` loads the code of backups once this machine has their extension, or is asked about them. */
 export async function openBackupParts(
   neighbours: Neighbours,
-): Promise<Watcher & Backups & { routes: Route[] }> {
+): Promise<Watcher & Backups & { routes: Route[]; records: BackupRecords }> {
   const { root, keys, tools, minuteMs, log, signal } = neighbours
   const records = new BackupRecords({ keys, path: `${root}/var/lib/appd/backup/records.json`, log })
   await records.open(signal)
@@ -32,6 +32,7 @@ export async function openBackupParts(
   const answer: Route['answer'] = async exchange => await dispatch((await load()).routes, exchange)
   const patterns = [BACKUPS_PATH, `${BACKUPS_PATH}/**`, '/v1/repositories/**']
   return {
+    records,
     routes: patterns.flatMap(path =>
       ['GET', 'HEAD', 'POST', 'DELETE'].map(method => ({ method, path, answer })),
     ),

@@ -4,7 +4,7 @@ import { fitsHome, type Planned, planMove, planRestore, type Scene } from '#lib/
 import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
 import { spareBytes } from '#lib/apps/backup/schedule.ts'
 import type { TransferBody, TransferPlan } from '#lib/apps/backup/shapes.ts'
-import type { Home } from '#lib/apps/head.ts'
+import type { Head, Home } from '#lib/apps/head.ts'
 import { neededPaths, withAppPaths } from '#lib/apps/mounted.ts'
 import { machinesNamed } from '#lib/apps/plan/home.ts'
 import { runningOf } from '#lib/apps/plan/plan.ts'
@@ -19,6 +19,9 @@ import { type Catalogue, catalogueOf, type Found, olderThan, pointIn } from './c
 import type { Context } from './context.ts'
 import type { Places, Site } from './places.ts'
 import { PointReader } from './reader.ts'
+
+/** `logAt` is the time up to which the log of PostgreSQL is laid over the point. */
+type Amend = (head: Head, times: { pointAt: number; logAt?: number | undefined }) => Promise<Head>
 
 /** `machineNamed` returns a machine that is up. @throws UserError */
 export function machineNamed(view: FleetView, word: string): Home {
@@ -86,7 +89,8 @@ export class Planner {
     this.#places = places
   }
 
-  async restore(name: string, request: TransferBody): Promise<TransferPlan> {
+  /** @param amend has the last word on the head, just before it is written. It throws to write none */
+  async restore(name: string, request: TransferBody, amend?: Amend): Promise<TransferPlan> {
     const { records, fleet, store } = this.#context
     await this.#places.requireExtension()
     const [view, sites] = [await fleet.look(), await this.#places.sites()]
@@ -139,6 +143,8 @@ export class Planner {
       ...(isBehind ? [`the newer point ${newest.number} is not within reach`] : []),
     ]
     const refusals = [...olderMachines(sites), ...(await targetRefusals(this.#places, sites, home, incoming))]
+    if (amend && planned.head && request.index !== undefined)
+      planned.head = await amend(planned.head, { pointAt: point.at })
     return await this.#finish(
       name,
       app,

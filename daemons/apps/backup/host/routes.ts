@@ -56,7 +56,7 @@ export function clientRoutes(engine: Engine): Route[] {
           ...(lost && { lost }),
         })),
     ),
-    posted<PolicyBody>('/policy', (_, body) => setPolicy(engine, body)),
+    ...['/policy', '/settings'].map(path => posted<PolicyBody>(path, (_, body) => setPolicy(engine, body))),
     posted<{ offsite?: unknown }>('/kit', async (_, { offsite }, progress) => {
       const settings = await records.settings()
       const place = offsite === undefined ? settings.offsite : checkNewOffsite(offsite)

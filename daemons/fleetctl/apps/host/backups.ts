@@ -10,7 +10,7 @@ import {
   VARIABLES,
 } from '#lib/apps/backup/offsite.ts'
 import { type Protection, protectionLines } from '#lib/apps/backup/protection.ts'
-import type { PolicyChanges } from '#lib/apps/backup/settings.ts'
+import { NEWER_CHANGES, type PolicyChanges } from '#lib/apps/backup/settings.ts'
 import {
   BACKUPS_PATH,
   type BackupRow,
@@ -35,7 +35,7 @@ import type { Appd } from './appd.ts'
 import { confirm, requireTerminal } from './follow.ts'
 import { existing, operands } from './named.ts'
 
-const POLICY_FLAGS = ['every', 'keep', 'on', 'pause'] as const
+const POLICY_FLAGS = ['every', 'keep', 'on', 'pause', ...NEWER_CHANGES] as const
 
 /** `backupPath` returns the path of some work on an app's points. */
 export function backupPath(name: string, work: string): string {
@@ -69,7 +69,8 @@ export async function backups(context: Context, appd: Appd): Promise<number> {
   // The kit alone changes nothing in the cluster.
   if (!(await mayProceed(context, plan, hasPolicy || to ? 'Change the backups?' : undefined))) return 0
   if (hasPolicy) {
-    await appd.lines(`${BACKUPS_PATH}/policy`, { ...changes, app: name } as PolicyBody)
+    const route = NEWER_CHANGES.some(flag => flags.given(flag)) ? 'settings' : 'policy'
+    await appd.lines(`${BACKUPS_PATH}/${route}`, { ...changes, app: name } as PolicyBody)
     io.out(linesText([`The backups of ${name ?? 'all apps'} have the new settings.`]))
   }
   if (hasPlace) await setPlace(offsite, context, appd)

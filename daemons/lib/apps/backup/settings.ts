@@ -13,6 +13,9 @@ const EVERY_MS_MIN = 5 * MINUTE_MS
 const EVERY_MS_MAX = 7 * 24 * 60 * MINUTE_MS
 const PAUSE_MS_MIN = 1_000
 const PAUSE_MS_MAX = 10 * MINUTE_MS
+/** The home freezes an app after two minutes without a lease. The third is the margin for clocks and a slow freeze. */
+const FAILOVER_MS_MIN = 3 * MINUTE_MS
+const FAILOVER_MS_MAX = 24 * 60 * MINUTE_MS
 const PERIODS = { h: 'hours', d: 'days', w: 'weeks', m: 'months' } as const
 
 /** `Keep` says for how many periods of each kind the newest point stays. */
@@ -27,6 +30,12 @@ export interface Policy {
   /** The `keyOf` of data that is left out. */
   skip?: string[]
   pauseMs?: number
+  /** The least time between two copies off-site. Absent, each point is sent. */
+  offsiteEveryMs?: number
+  /** How long the home must be gone before the backup machine takes over. 0 turns that off. */
+  failoverMs?: number
+  /** PostgreSQL's log is sent to the backup machine. Absent, it is sent if the app fails over. */
+  follows?: boolean
 }
 
 export interface Settings {
@@ -63,13 +72,25 @@ export interface PolicyChanges {
   on?: string
   skip?: string[]
   pause?: string
+  'offsite-every'?: string
+  failover?: string
+  /** `on` or `off`. */
+  follow?: string
 }
+
+/** An older release ignores these changes, so a client sends them by a route that it lacks. */
+export const NEWER_CHANGES = ['offsite-every', 'failover', 'follow'] as const
 
 /** `policyOf` returns the settings of an app, or with `''` those of all. */
 export function policyOf(settings: Settings | undefined, app: string) {
   const own = settings !== undefined && Object.hasOwn(settings.apps, app) ? settings.apps[app] : {}
   const keep: Keep = { hours: 24, days: 7, weeks: 4, months: 6 }
   return { keep, skip: [] as string[], pauseMs: 10_000, ...settings?.all, ...own }
+}
+
+/** `isFollowed` tells whether PostgreSQL's log is to be sent to the backup machine. */
+export function isFollowed({ follows, failoverMs = 0 }: Policy): boolean {
+  return follows ?? failoverMs > 0
 }
 
 /** `keepText` reverses `--keep`. */
@@ -99,6 +120,18 @@ export function changePolicy(old: Policy, changes: PolicyChanges, scene: PolicyS
   set('pauseMs', changes.pause, word =>
     durationOf(word, PAUSE_MS_MIN, PAUSE_MS_MAX, '--pause takes 1s to 10m'),
   )
+  set('offsiteEveryMs', changes['offsite-every'], word =>
+    durationOf(word, EVERY_MS_MIN, EVERY_MS_MAX, '--offsite-every takes 5m to 168h'),
+  )
+  set('failoverMs', changes.failover, word =>
+    word === 'off'
+      ? 0
+      : durationOf(word, FAILOVER_MS_MIN, FAILOVER_MS_MAX, '--failover takes 3m to 24h, or off'),
+  )
+  set('follows', changes.follow, word => {
+    if (word === 'on' || word === 'off') return word === 'on'
+    throw new UserError(`--follow takes on or off, and not ${JSON.stringify(word)}`)
+  })
   set('on', changes.on, scene.machineNamed)
   if (changes.keep !== undefined) policy.keep = keepOf(changes.keep)
   for (const word of changes.skip ?? [])

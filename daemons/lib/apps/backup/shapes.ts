@@ -4,6 +4,7 @@
  *   GET  /v1/backups                      BackupsBody; it asks no other machine
  *   POST /v1/backups/machines             MachineRow[]
  *   POST /v1/backups/policy               PolicyBody, to {}
+ *   POST /v1/backups/settings             likewise, for the `NEWER_CHANGES`
  *   POST /v1/backups/kit                  {offsite?}, to the Kit; it tries a new place, and stores nothing about it
  *   POST /v1/backups/offsite              {offsite?}, to {protection?}; without one it ends the copies
  *   POST /v1/backups/recover              RecoverBody, to RecoveryBody
