@@ -265,12 +265,14 @@ export const LISTED: readonly Listed[] = [
     seconds: 18,
     of: ['build/cluster'],
   },
+  { path: 'test/apps/backup-cost.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/backup-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   ...Object.entries({
     'sim-long': 500,
     offsite: 170,
     probe: 40,
     'break-in': 150,
+    versions: 250,
     trouble: 300,
     kills: 300,
   }).map(

@@ -4,7 +4,8 @@ import { type Offsite, shownUrl } from '#lib/apps/backup/offsite.ts'
 import { timeText } from '#lib/apps/backup/points.ts'
 import { surplus } from '#lib/apps/backup/retention.ts'
 import { changePolicy, type PolicyChanges } from '#lib/apps/backup/settings.ts'
-import type { PointsBody } from '#lib/apps/backup/shapes.ts'
+import type { BackupsBody, PointsBody } from '#lib/apps/backup/shapes.ts'
+import { intervalText } from './backups.ts'
 
 type Points = PointsBody['points']
 
@@ -35,18 +36,58 @@ export function policyPlan(name: string | undefined, changes: PolicyChanges, poi
 }
 
 /**
+ * `intervalPlan` says what `--offsite-every` saves, and what a loss of the cluster then costs.
+ *
+ * @param body has the off-site place as it will be after the command
+ * @throws UserError
+ */
+export function intervalPlan(name: string | undefined, changes: PolicyChanges, body: BackupsBody): string[] {
+  const word = changes['offsite-every']
+  if (word === undefined) return []
+  const words = { 'offsite-every': word, every: changes.every ?? '' }
+  const { offsiteEveryMs, everyMs } = changePolicy({}, words, { machineNamed: id => ({ id, name: id }) })
+  const rows = body.apps.filter(row => row.name === (name ?? row.name))
+  const isShorter = rows.some(row => (row.offsiteEveryMs ?? 0) > (offsiteEveryMs ?? 0))
+  const backlog = isShorter
+    ? ['If the interval gets shorter, the older points that it asks for are sent too.']
+    : []
+  if (offsiteEveryMs === undefined) return backlog
+  const pointMs = everyMs ?? Math.max(0, ...rows.map(row => row.everyMs))
+  const loss =
+    pointMs > 0
+      ? `up to ${intervalText(offsiteEveryMs + pointMs)} of writes are lost`
+      : `up to ${intervalText(offsiteEveryMs)} more of writes are lost than otherwise`
+  const direct = rows.flatMap(row => (row.isDirect ? row.name : [])).join(', ')
+  return [
+    `One timed point in ${intervalText(offsiteEveryMs)} goes off-site. Points by hand, and before deploys and restores, go at once.`,
+    `If the whole cluster is lost, or an app's home and its backup machine, ${loss}.`,
+    ...backlog,
+    ...(body.offsite === undefined ? ['note: this has no effect until --to sets an off-site place'] : []),
+    ...(direct === ''
+      ? []
+      : [
+          `note: this has no effect on ${direct} while no other machine takes the points: each goes off-site. Raise --every to upload less`,
+        ]),
+  ]
+}
+
+/**
  * `placePlan` describes `--to` and `--kit`.
  *
  * @param to is undefined without `--to`; `present` is the place that is set now
  */
 export function placePlan(
-  to: { offsite: Offsite | undefined; present: string | undefined } | undefined,
+  to: { offsite: Offsite | undefined; present: string | undefined; hasInterval?: boolean } | undefined,
   kit: string,
 ): string[] {
   const url = to?.offsite && shownUrl(to.offsite.url)
   return [
     ...(kit === '' ? [] : [`${kit} gets the password of the backups, and the login of the off-site place.`]),
-    ...(url === undefined ? [] : [`All points will be sent to ${url}.`]),
+    ...(url === undefined
+      ? []
+      : [
+          `${to?.hasInterval ? 'The points that --offsite-every asks for' : 'All points'} will be sent to ${url}.`,
+        ]),
     ...(to?.present !== undefined && to.present !== url
       ? [`${to.present} gets no more points, and keeps those that it has.`]
       : []),

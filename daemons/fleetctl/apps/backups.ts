@@ -15,6 +15,9 @@ const CAUSES = {
   move: 'for a move',
 } as const
 
+const DIRECT =
+  '--offsite-every has no effect while no other machine takes its points: each goes off-site. Raise --every to upload less'
+
 /** `backupsLines` lists the backups of all apps, with their troubles and what is still unset. */
 export function backupsLines(body: BackupsBody, machines: readonly MachineRow[], now: number): string[] {
   const { apps, cluster, offsite, protection, isTrial } = body
@@ -43,6 +46,7 @@ export function backupsLines(body: BackupsBody, machines: readonly MachineRow[],
     ...(protection
       ? protectionLines({ ...protection, why: `${protection.why} (tried ${agoText(protection.at, now)})` })
       : []),
+    ...(offsite && !isTrial ? uploadLines(apps) : []),
     ...(lacking.length > 0
       ? [
           `note: the extension backup is not on ${lacking.join(', ')}. Add it to coreos.extensions in the user-data`,
@@ -72,11 +76,8 @@ export function pointsLines(
     CAUSES[point.cause],
   ])
   const settings = [
-    row.everyMs === 0
-      ? 'no timed points'
-      : `every ${formatDuration(row.everyMs)
-          .replace(/(?<=\D)0s$/, '')
-          .replace(/(?<=h)0m$/, '')}`,
+    row.everyMs === 0 ? 'no timed points' : `every ${intervalText(row.everyMs)}`,
+    ...(row.offsiteEveryMs ? [`off-site every ${intervalText(row.offsiteEveryMs)}`] : []),
     `keep ${policy.keep}`,
     ...(policy.on ? [`on ${policy.on}`] : []),
   ]
@@ -86,6 +87,7 @@ export function pointsLines(
       ? [`${row.name} has no point.`]
       : columns([['POINT', 'TIME', 'REVISION', 'SIZE', 'PLACES', 'MADE'], ...cells])),
     `settings: ${settings.join(', ')}`,
+    ...(row.offsite && row.everyMs > 0 ? [`upload: ${uploadText(row)}`] : []),
     ...(row.test
       ? [`tested: point ${row.test.point}, ${agoText(row.test.at, now)}, ${testText(row.test)}`]
       : []),
@@ -116,6 +118,34 @@ export function madeLines(row: BackupRow, isTested: boolean): string[] {
   ]
 }
 
+/** `intervalText` writes a duration as the flags take it, without units that are 0. */
+export function intervalText(ms: number): string {
+  return formatDuration(ms)
+    .replace(/(?<=\D)0s$/, '')
+    .replace(/(?<=h)0m$/, '')
+}
+
+/** The sum is left out while it would lack an app. */
+function uploadLines(apps: readonly BackupRow[]): string[] {
+  const rows = apps.filter(({ everyMs }) => everyMs > 0)
+  const uploads = rows.flatMap(({ upload }) => upload ?? [])
+  const sum = sizeText(uploads.reduce((bytes, { monthBytes }) => bytes + monthBytes, 0))
+  const hasSum = rows.length > 1 && uploads.length === rows.length
+  return [
+    ...rows.map(row => `upload of ${row.name}: ${uploadText(row)}`),
+    ...(hasSum
+      ? [`upload of all apps: ${sum} a month${uploads.some(one => one.isProjected) ? ', projected' : ''}`]
+      : []),
+  ]
+}
+
+function uploadText({ upload }: BackupRow): string {
+  if (upload === undefined) return 'not measured yet'
+  const { monthBytes, isProjected, measuredBytes, measuredMs } = upload
+  const basis = `${sizeText(measuredBytes)} in ${spanText(measuredMs)}`
+  return `${sizeText(monthBytes)} a month, ${isProjected ? `projected from ${basis}` : 'measured'}`
+}
+
 function troubleLines(body: BackupsBody, now: number): string[] {
   return backupTroubles(body, now).map(({ what, why }) => `${what}: ${why}`)
 }
@@ -125,6 +155,7 @@ function remarksOf(row: BackupRow, now: number): string[] {
   const { point, offsite } = row.problems
   return [
     ...row.notes,
+    ...(row.isDirect && row.offsiteEveryMs ? [DIRECT] : []),
     ...[makingText(row, now) ?? []].flat(),
     ...(point ? [`no new point: ${point.why}`] : []),
     ...(offsite ? [`no copy off-site: ${offsite.why}`] : []),
@@ -151,10 +182,11 @@ function testText({ services, hasFailed, why }: RestoreTest): string {
 
 function agoText(at: number | undefined, now: number): string {
   if (at === undefined) return '-'
-  const minutes = Math.floor((now - at) / 60_000)
-  if (minutes < 1) return 'just now'
-  if (minutes < 120) return `${minutes} min ago`
-  return minutes < 48 * 60
-    ? `${Math.floor(minutes / 60)} hours ago`
-    : `${Math.floor(minutes / 1440)} days ago`
+  return now - at < 60_000 ? 'just now' : `${spanText(now - at)} ago`
+}
+
+function spanText(ms: number): string {
+  const minutes = Math.floor(ms / 60_000)
+  if (minutes < 120) return `${minutes} min`
+  return minutes < 48 * 60 ? `${Math.floor(minutes / 60)} hours` : `${Math.floor(minutes / 1440)} days`
 }

@@ -21,6 +21,9 @@ export interface Snapshot {
 /** `down` answers nothing, `garbage` returns other bytes at each read of a pack, and `mute` fails with status 0. */
 export type Fault = 'down' | 'garbage' | 'append-only' | 'mute'
 
+/** What each blob takes in a pack, with 41 bytes in its header. */
+export const BLOB_BYTES = 1_000_000
+
 let serial = 0
 
 /** `resetIds` lets a seed repeat a run: the IDs of packs decide on which day they are checked. */
@@ -36,13 +39,20 @@ export class Store {
   readonly packs = new Map<string, { bytes: string; blobs: string[]; bad: Set<string> }>()
   /** By blob, its pack. */
   index = new Map<string, string>()
+  /** By the ID of a file of the index, the number of its blobs. */
+  indexFiles = new Map<string, number>()
+  /** The bytes that new points have brought. */
+  added = 0
   isIndexDamaged = false
   fault: Fault | undefined
 
   /** Stores the blobs that the index lacks, however damaged the others are, and returns the snapshot's ID. */
   save(snapshot: Omit<Snapshot, 'id'>): string {
-    this.pack(Object.values(snapshot.files).filter(blob => !this.index.has(blob)))
+    const blobs = Object.values(snapshot.files).filter(blob => !this.index.has(blob))
+    this.pack(blobs)
     const id = sha(`snapshot ${++serial}`)
+    if (blobs.length > 0) this.indexFiles.set(id, blobs.length)
+    this.added += blobs.length * BLOB_BYTES
     this.snapshots.set(id, { ...snapshot, id })
     return id
   }
@@ -146,7 +156,7 @@ export class FakeRepository extends Repository {
             .map(({ files: _, ...one }) => ({ ...one, summary: { total_bytes_processed: 1000 } })),
         )
       case 'list':
-        return [...store.snapshots.keys()].join('\n')
+        return [...(words[0] === 'index' ? store.indexFiles : store.snapshots).keys()].join('\n')
       case 'ls':
         return Object.keys(this.#snapshot(ids[0]).files).map(path => ({ name: path.slice(1) }))
       case 'dump': {
@@ -165,6 +175,10 @@ export class FakeRepository extends Repository {
           },
         ]
       case 'cat': {
+        if (words[0] === 'index') {
+          const blobs = Array(this.#indexed().indexFiles.get(ids[0])).fill({ length: BLOB_BYTES - 41 })
+          return JSON.stringify({ packs: [{ blobs }] })
+        }
         const { bytes, bad } = store.packs.get(ids[0])
         return store.fault === 'garbage' ? `garbage ${++serial}` : bytes + [...bad].join()
       }
@@ -308,6 +322,7 @@ export class FakeRepository extends Repository {
     for (const [id] of mixed) store.packs.delete(id)
     for (const [blob, id] of store.index) if (!store.packs.has(id)) store.index.delete(blob)
     for (const blob of kept) store.pack([blob])
+    if (mixed.length > 0) store.indexFiles = new Map([[sha(`index ${serial}`), store.index.size]])
     return []
   }
 }

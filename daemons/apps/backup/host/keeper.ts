@@ -1,8 +1,10 @@
 import { isOfDrill } from '#lib/apps/backup/drill.ts'
+import { dueOffsite, type IntervalScene, isIntervalOver, offsiteEveryOf } from '#lib/apps/backup/interval.ts'
 import { bare, newestFirst, type Stored } from '#lib/apps/backup/points.ts'
 import { type KeeperRecord, type Machine, NO_KEEPER, writableOffsite } from '#lib/apps/backup/records.ts'
 import { missing } from '#lib/apps/backup/retention.ts'
 import { CROWDED_PART, ROOMY_PART, spareBytes } from '#lib/apps/backup/schedule.ts'
+import { policyOf } from '#lib/apps/backup/settings.ts'
 import type { Point } from '#lib/apps/backup/shapes.ts'
 import { defined } from '#lib/apps/backup/status.ts'
 import { UserError } from '#lib/errors.ts'
@@ -13,6 +15,7 @@ import { Lease } from '../../leader/lease.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
 import { type Collected, collect, isFormer, offer } from './handover.ts'
+import { Meter } from './meter.ts'
 import type { Places } from './places.ts'
 import { Remover, retentionOf } from './remover.ts'
 import type { Shelf } from './shelf.ts'
@@ -41,6 +44,7 @@ export class Keeper {
   readonly #context: Context
   readonly #places: Places
   readonly #shelf: Shelf
+  readonly #meter: Meter
   readonly #inits = new Turns()
   /** By app, the state of its repository at the last copy. */
   readonly #seen = new Map<string, string>()
@@ -51,6 +55,7 @@ export class Keeper {
     this.#context = context
     this.#places = places
     this.#shelf = shelf
+    this.#meter = new Meter(context, (app, uploads) => this.note(app, { uploads }))
     this.remover = new Remover(context, shelf)
   }
 
@@ -136,22 +141,34 @@ export class Keeper {
     for (const app of await this.#shelf.apps()) await this.#handOver(app)
   }
 
-  /** Sends the new points off-site, the newest first. @throws UserError */
+  /** Sends the points that are due off-site, the newest first. @throws UserError */
   copy(app: string): Promise<void> {
     return this.turns.take(async () => {
       const { records } = this.#context
       const [offsite, home] = [writableOffsite(records), records.get(`home.${app}`)]
       const files = await namesIn(`${this.#shelf.pathOf(app)}/snapshots`)
-      const state = [offsite?.since, home?.last?.number, this.recordOf(app).damage?.at, ...files].join()
+      const interval = this.#intervalOf(app)
+      const due = [interval.everyMs, home?.last && isIntervalOver(home.last, interval)]
+      const state = [
+        offsite?.since,
+        home?.last?.number,
+        this.recordOf(app).damage?.at,
+        ...due,
+        ...files,
+      ].join()
       if (this.#seen.get(app) === state) return
       if (home?.isDirect) {
         const copy = offsite &&
           home.last &&
           home.place === `offsite ${offsite.since}` && { point: home.last, place: offsite.since }
         await this.note(app, { bytes: undefined, offsiteProblem: undefined, ...(copy && { offsite: copy }) })
+        // Without a parent, the first full copy is under way.
+        if (offsite && copy && home.parent !== undefined)
+          await this.#meter.end(app, await this.#places.offsite(offsite, app), copy.point)
       } else {
+        this.#meter.cancel(app)
         await this.note(app, { bytes: await this.#shelf.bytesOf(app) })
-        if (offsite !== undefined) await this.#sendOffsite(app, offsite.since)
+        if (offsite !== undefined) await this.#sendOffsite(app, offsite.since, interval)
       }
       this.#seen.set(app, state)
     })
@@ -172,7 +189,14 @@ export class Keeper {
     return this.#inits.take(() => this.#init(app, repository, like))
   }
 
-  async #sendOffsite(app: string, place: number): Promise<void> {
+  #intervalOf(app: string): IntervalScene {
+    const { records, minuteMs } = this.#context
+    const home = records.get(`home.${app}`)
+    const everyMs = offsiteEveryOf(policyOf(records.get('settings'), app), home, minuteMs)
+    return { ...retentionOf(this.#context, app), everyMs, now: Date.now(), begunAt: home?.begunAt }
+  }
+
+  async #sendOffsite(app: string, place: number, interval: IntervalScene): Promise<void> {
     try {
       const [own, settings] = [this.#places.own(app), this.#context.records.get('settings')]
       const mayGo = (point: Stored): boolean =>
@@ -180,7 +204,11 @@ export class Keeper {
       const lasting = (await own.wholePoints())?.filter(mayGo) ?? []
       const { repository, points } = await this.#openOffsite(app, own)
       const retention = retentionOf(this.#context, app)
-      const [newest, ...older] = missing(lasting, points, retention.keep, retention)
+      const due = missing(dueOffsite(lasting, points, interval), points, retention.keep, retention)
+      const [[newest, ...older], [last]] = [due, points]
+      // The first copy, and the history that follows it, are not repeated each month.
+      const isRoutine = last && newest && due.every(point => newestFirst(point, last) < 0)
+      if (isRoutine) await this.#meter.begin(app, repository, last)
       // One point that cannot be read must not keep the others from leaving this machine.
       const failure = newest && (await repository.copyEach(own, [newest]))
       const noteNewest = async (sent: readonly Stored[]): Promise<void> => {
@@ -192,6 +220,7 @@ export class Keeper {
       if (failure && older.length > 0) await noteNewest((await repository.wholePoints()) ?? [])
       if (failure ?? later) throw failure ?? later
       await this.note(app, { offsiteProblem: undefined })
+      if (isRoutine) await this.#meter.end(app, repository, newest)
     } catch (error) {
       await this.note(app, {
         offsiteProblem: problemOf(this.recordOf(app).offsiteProblem, reasonOf(error, this.#context)),

@@ -28,7 +28,14 @@ import { nearest } from '#lib/text/nearest.ts'
 import type { Context } from '../../command.ts'
 import { mayProceed } from '../../consent.ts'
 import { Failure } from '../../io.ts'
-import { damagePlan, deletionPlan, placePlan, policyPlan, STAYS_OFFSITE } from '../backup-plans.ts'
+import {
+  damagePlan,
+  deletionPlan,
+  intervalPlan,
+  placePlan,
+  policyPlan,
+  STAYS_OFFSITE,
+} from '../backup-plans.ts'
 import { backupsLines, madeLines, pointsLines } from '../backups.ts'
 import { jsonText, linesText } from '../text.ts'
 import type { Appd } from './appd.ts'
@@ -62,9 +69,12 @@ export async function backups(context: Context, appd: Appd): Promise<number> {
   const changes: PolicyChanges = { ...Object.fromEntries(words), skip: flags.all('skip') }
   const points = name !== undefined && changes.keep ? (await pointsOf(name, appd)).points : []
   const plan = hasPolicy ? policyPlan(name, changes, points) : []
-  const to = flags.given('to')
-    ? { offsite, present: (await appd.json<BackupsBody>('GET', BACKUPS_PATH)).offsite }
-    : undefined
+  const needsBody = flags.given('to') || flags.given('offsite-every')
+  const body = needsBody ? await appd.json<BackupsBody>('GET', BACKUPS_PATH) : { apps: [] }
+  const hasInterval = Boolean(changes['offsite-every']) || body.apps.some(row => row.offsiteEveryMs)
+  const to = flags.given('to') ? { offsite, present: body.offsite, hasInterval } : undefined
+  const place = to ? offsite?.url : body.offsite
+  plan.push(...intervalPlan(name, changes, { apps: body.apps, ...(place && { offsite: place }) }))
   plan.push(...placePlan(to, flags.text('kit')))
   // The kit alone changes nothing in the cluster.
   if (!(await mayProceed(context, plan, hasPolicy || to ? 'Change the backups?' : undefined))) return 0
@@ -73,7 +83,7 @@ export async function backups(context: Context, appd: Appd): Promise<number> {
     await appd.lines(`${BACKUPS_PATH}/${route}`, { ...changes, app: name } as PolicyBody)
     io.out(linesText([`The backups of ${name ?? 'all apps'} have the new settings.`]))
   }
-  if (hasPlace) await setPlace(offsite, context, appd)
+  if (hasPlace) await setPlace(offsite, context, appd, hasInterval)
   return 0
 }
 
@@ -206,6 +216,7 @@ export async function setPlace(
   offsite: Offsite | undefined,
   { flags, io }: Context,
   appd: Appd,
+  hasInterval = false,
 ): Promise<void> {
   const path = flags.text('kit')
   if (path !== '') {
@@ -219,7 +230,7 @@ export async function setPlace(
     ? await appd.lines<{ protection?: Protection }>(`${BACKUPS_PATH}/offsite`, { offsite })
     : {}
   const copies = offsite
-    ? `Each point is now also sent to ${shownUrl(offsite.url)}.`
+    ? `${hasInterval ? 'Points are' : 'Each point is'} now also sent to ${shownUrl(offsite.url)}.`
     : 'No more points are sent off-site. Those that are there stay.'
   io.out(
     linesText([

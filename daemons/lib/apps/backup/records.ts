@@ -57,6 +57,7 @@ export interface KeeperRecord {
   /** `place` is the `since` of the off-site place that has the point. */
   offsite?: { point: Point; place: number }
   offsiteProblem?: Problem
+  uploads?: UploadTally
   /** The last daily upkeep. */
   tidiedAt: number
   /** Old points have not been removed since then. */
@@ -68,6 +69,14 @@ export interface KeeperRecord {
   /** `after` is the number of the newest point at that time if the next one is to read all files again, and else -1. */
   damage?: Problem & { after: number; at: number }
   room?: Problem & { at: number }
+}
+
+/** `UploadTally` has what the copies of the last month have added off-site. */
+export interface UploadTally {
+  /** It stands for the settings under which they were made. */
+  schedule: string
+  /** Oldest first, and 31 at most: each but the last covers a day or more. They have no dates, which a clock could spoil. */
+  days: { bytes: number; ms: number }[]
 }
 
 /** `ClusterRecord` is about the points of the cluster's keys. */

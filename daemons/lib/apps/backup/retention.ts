@@ -2,8 +2,9 @@
 
 import { distinct, nameOf, newestFirst, type Stored } from './points.ts'
 import type { Keep } from './settings.ts'
+import type { Point } from './shapes.ts'
 
-const HOUR_MS = 3_600_000
+export const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 /** All points of this span before the newest one stay. */
 const RECENT_MS = 3 * HOUR_MS
@@ -11,7 +12,7 @@ const NEWEST_KEPT = 2
 /** So many of the points before deploys and restores stay, and as many of those that the user has asked for. */
 const GUARDS_KEPT = 5
 /** 1 January 1970 was a Thursday, and weeks begin on Monday. */
-const WEEK_SHIFT_MS = 3 * DAY_MS
+export const WEEK_SHIFT_MS = 3 * DAY_MS
 
 const PERIODS: Readonly<Record<keyof Keep, (at: number) => number>> = {
   hours: at => Math.floor(at / HOUR_MS),
@@ -36,17 +37,22 @@ export function surplus<T extends Stored>(points: readonly T[], keep: Keep, rece
 
 /** `surplusOf` is `surplus` with all that a backup machine knows. */
 export function surplusOf<T extends Stored>(points: readonly T[], retention: Retention): T[] {
-  const { pinned = [], recentMs = RECENT_MS } = retention
+  const { recentMs = RECENT_MS } = retention
   const whole = distinct(points.filter(({ isWhole }) => isWhole).sort(newestFirst))
   // A damaged point stays as long as a sound one would, and takes the place of none.
   const sound = whole.filter(({ isDamaged }) => !isDamaged)
-  const named = whole.filter(point => pinned.includes(nameOf(point)) || pinned.includes(`${point.number}`))
+  const named = whole.filter(point => isPinned(point, retention))
   const kept = new Set([...named, ...keptOf(whole, retention), ...keptOf(sound, retention)].map(nameOf))
   const [newest, latestAt] = [whole[0], Math.max(...points.map(({ at }) => at))]
   // An unfinished point that is newer than all whole ones may be tagged in a moment.
   const isUnderWay = (point: T): boolean =>
     (newest === undefined || newestFirst(point, newest) < 0) && latestAt - point.at < recentMs + 1
   return points.filter(point => (point.isWhole ? !kept.has(nameOf(point)) : !isUnderWay(point)))
+}
+
+/** `isPinned` tells whether a message names this point. */
+export function isPinned(point: Point, { pinned = [] }: Pick<Retention, 'pinned'>): boolean {
+  return pinned.includes(nameOf(point)) || pinned.includes(`${point.number}`)
 }
 
 /** `expendable` returns the quarter-hourly points. appd does not ask: it forgets no point to make room. */

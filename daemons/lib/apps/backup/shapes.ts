@@ -53,6 +53,16 @@ export interface RestoreTest {
   hasFailed: boolean
 }
 
+/** `Upload` is what an app's points add off-site, without the first full copy. */
+export interface Upload {
+  /** In 30 days, at the measured rate. */
+  monthBytes: number
+  /** Less than 30 days have been measured. */
+  isProjected: boolean
+  measuredBytes: number
+  measuredMs: number
+}
+
 /** `BackupRow` is the state of the backups of one app, or of the cluster's keys. */
 export interface BackupRow {
   name: string
@@ -65,6 +75,12 @@ export interface BackupRow {
   last?: Point
   /** The newest whole point that is off-site. */
   offsite?: Point
+  /** The setting `--offsite-every`. */
+  offsiteEveryMs?: number
+  /** The home writes each point off-site itself, whatever that setting says. */
+  isDirect?: boolean
+  /** Absent until an hour of copies has been measured with the present settings. */
+  upload?: Upload
   /** The start of the point that is being made. */
   begunAt?: number
   /** The size of the repository. */

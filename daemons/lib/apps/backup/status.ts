@@ -1,10 +1,12 @@
 import { withAppPaths } from '../mounted.ts'
 import type { AppState } from '../rollout/view.ts'
+import { offsiteEveryOf } from './interval.ts'
 import { shownUrl } from './offsite.ts'
 import { type HomeRecord, NO_KEEPER, type RecordSource, writableOffsite } from './records.ts'
 import { everyOf, graceOf, isAhead, paceOf } from './schedule.ts'
 import { policyOf, type Settings } from './settings.ts'
 import type { BackupRow, BackupsBody, Point, Problem } from './shapes.ts'
+import { uploadOf } from './upload.ts'
 
 export const CLUSTER_MINUTES = 60
 /** A place may be away for a day or two, and loses nothing by being pruned later. */
@@ -54,15 +56,18 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
   const { home, phase = 'removed', good = 0, target = 0 } = app?.head ?? {}
   const made = app ? withAppPaths(app.head, app.revisions.get(good || target)).made : []
   const isLive = settings !== undefined && made.length > 0 && !phase.startsWith('remov')
-  const everyMs = isLive ? everyOf(policyOf(settings, name), record, minuteMs) : 0
+  const policy = policyOf(settings, name)
+  const everyMs = isLive ? everyOf(policy, record, minuteMs) : 0
   const paceMs = record?.failures === 0 ? paceOf(record) : 0
   const deployedAt = app?.revisions.get(good || target)?.deployed?.at ?? 0
   // A home without the extension writes no record, and its backups must not be missed in silence.
   const since = record?.since ?? Math.max(deployedAt, settings?.since ?? 0)
   const lack = record?.home.id === home?.id ? undefined : `${home?.name} lacks the extension backup`
   const offsite = record?.isDirect ? record.last : placed(kept.offsite, settings)
-  const dues =
-    everyMs > 0 && duesOf(since, graceOf(Math.max(everyMs, paceMs), minuteMs), record?.last, offsite, scene)
+  const graceMs = graceOf(Math.max(everyMs, paceMs), minuteMs)
+  const intervalMs = offsiteEveryOf(policy, record, minuteMs)
+  const dues = everyMs > 0 && duesOf(since, graceMs, record?.last, offsite, scene, intervalMs)
+  const isUploading = everyMs > 0 && record !== undefined && writableOffsite(records) !== undefined
   const slow = `a point takes ${Math.ceil((record?.tookMs ?? 0) / 1000)} s, and the home then rests. Raise --every, or --skip data`
   return defined({
     name,
@@ -71,6 +76,9 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
     on: record?.on && !record.isDirect ? { id: record.on.id, name: record.on.name } : undefined,
     last: record?.last,
     offsite,
+    offsiteEveryMs: policy.offsiteEveryMs,
+    isDirect: record?.isDirect,
+    upload: isUploading ? uploadOf(kept.uploads, { policy, home: record, minuteMs }) : undefined,
     begunAt: isLive ? record?.begunAt : undefined,
     bytes: kept.bytes,
     test: kept.test,
@@ -121,6 +129,7 @@ function duesOf(
   last: Point | undefined,
   offsite: Point | undefined,
   { settings, records, now }: Scene,
+  offsiteEveryMs = 0,
 ): Pick<BackupRow, 'overdueAt' | 'offsiteOverdueAt'> {
   const latest = (...times: (number | undefined)[]): number =>
     Math.max(0, ...times.flatMap(at => (at === undefined || isAhead(at, now) ? [] : at)))
@@ -130,7 +139,8 @@ function duesOf(
   if (place === undefined) return { overdueAt }
   const isTaken = writableOffsite(records) === undefined
   const from = latest(since, place.since, offsite?.at)
-  return { overdueAt, offsiteOverdueAt: isTaken ? from : from + graceMs }
+  // The interval counts once: three of a week would hide a dead place for most of a month.
+  return { overdueAt, offsiteOverdueAt: isTaken ? from : from + offsiteEveryMs + graceMs }
 }
 
 function offsiteProblem(problem: BackupRow['problems']['offsite'], { records, settings }: Scene) {
