@@ -46,6 +46,8 @@ async function renewLock(folder: string): Promise<void> {
   // A kernel package has its version in its name.
   for (const [name, members] of Object.entries(then.groups))
     if (!members.every(member => known.has(member))) groups[name] = now.groups[name]!
+  // The release is built with today's Node too, which needs this library.
+  groups.root = [...new Set([...groups.root!, 'libatomic1'])].sort()
   const wanted = new Set(Object.values(groups).flat())
   const packages = now.packages.filter(({ name }) => wanted.has(name))
   await writeFile(
