@@ -13,6 +13,7 @@ import {
   growsAfterSnapshot,
   HOLD,
   isSound,
+  KILLING_DMSETUP,
   LEFT,
   NOTHING_LEFT,
   OUT_OF_ROOM,
@@ -21,11 +22,6 @@ import {
   showsOneInstant,
   wrap,
 } from './lib/snapshot.ts'
-
-/** This dmsetup kills its caller after the call that matches $AFTER. */
-const KILLING_DMSETUP = `#!/bin/bash
-/usr/sbin/dmsetup "$@" || exit
-[[ $* != *$AFTER ]] || kill -KILL $PPID`
 
 t.setTimeout(2 * FILE_TIMEOUT_MS)
 const { images } = await testImage({ quick: true })

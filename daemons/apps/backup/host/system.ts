@@ -1,13 +1,11 @@
-import { stat, statfs } from 'node:fs/promises'
+import { statfs } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
-import { unlessAbsent } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
+import { borrowedBytes } from '../snapshot/host/volumes.ts'
 import type { BackupTools } from './context.ts'
 
 /** The longest that Node can wait, 24 days. The worker ends a restic that stands still, and none that works. */
 const WORK_MS_MAX = 2 ** 31 - 1
-/** The room of a snapshot of STATE is only borrowed. */
-const SNAPSHOT_STORE = '/state/snapshot.cow'
 
 /** The tools of a machine. restic runs in a slice with a low weight, ends with appd, and is killed first for memory. */
 export const SYSTEM_TOOLS: BackupTools = {
@@ -30,8 +28,7 @@ export const SYSTEM_TOOLS: BackupTools = {
   },
   async usageOf(path) {
     const { blocks, bfree, bavail, bsize } = await statfs(path)
-    const store = await unlessAbsent(stat(SNAPSHOT_STORE))
-    const borrowed = store?.dev === (await stat(path)).dev ? store.blocks * 512 : 0
+    const borrowed = await borrowedBytes(path)
     // As in df, the blocks that are reserved for root count as neither used nor free.
     return { usedBytes: (blocks - bfree) * bsize - borrowed, totalBytes: (blocks - bfree + bavail) * bsize }
   },

@@ -1,4 +1,4 @@
-// Decides which sectors of STATE a snapshot may write to. They are written past the file system, so a wrong one is a
+// Decides which sectors of a volume a snapshot may write to. They are written past the file system, so a wrong one is a
 // lost file. docs/protocols/state-snapshot.md, "The store"
 
 export const SECTOR_BYTES = 512
@@ -46,11 +46,13 @@ export function declined(why: string): Declined {
   return { kind: 'declined', why }
 }
 
-/** `chooseSize` gives the store a quarter of STATE's free room, in whole MiB and within its bounds. */
-export function chooseSize(freeBytes: number): SizeVerdict {
+/** `chooseSize` gives the store a quarter of a volume's free room, in whole MiB and within its bounds. */
+export function chooseSize(freeBytes: number, name = 'STATE'): SizeVerdict {
   const needed = STORE_BYTES_MIN + LEFT_BYTES_MIN
   if (!(freeBytes >= needed))
-    return declined(`STATE has ${Math.floor(freeBytes / MIB)} MiB free, and a snapshot needs ${needed / MIB}`)
+    return declined(
+      `${name} has ${Math.floor(freeBytes / MIB)} MiB free, and a snapshot needs ${needed / MIB}`,
+    )
   const quarter = Math.floor(freeBytes / 4 / MIB) * MIB
   return { kind: 'size', bytes: Math.min(Math.max(quarter, STORE_BYTES_MIN), STORE_BYTES_MAX) }
 }
@@ -59,7 +61,12 @@ export function chooseSize(freeBytes: number): SizeVerdict {
  * `judgeExtents` accepts the output of `filefrag -e -b512` only if it places each sector of the file exactly once
  * within the device. Neighbours are joined, so the result does not depend on which parts have been written.
  */
-export function judgeExtents(listing: string, fileBytes: number, deviceSectors: number): ExtentsVerdict {
+export function judgeExtents(
+  listing: string,
+  fileBytes: number,
+  deviceSectors: number,
+  name = 'STATE',
+): ExtentsVerdict {
   const lines = listing.trimEnd().split('\n')
   if (!HEAD.every((pattern, index) => pattern.test(lines[index] ?? '')) || !FOOT.test(lines.at(-1)!))
     return declined('filefrag did not list the extents of a file on ext4')
@@ -72,7 +79,7 @@ export function judgeExtents(listing: string, fileBytes: number, deviceSectors: 
     if (logical !== next) return declined(`the extents do not meet at sector ${next} of the file`)
     // Block 0 has the superblock, and is also what the kernel reports when it knows no place.
     if (physical === 0 || physical + length > deviceSectors)
-      return declined(`the extent at sector ${logical} of the file is outside STATE's data`)
+      return declined(`the extent at sector ${logical} of the file is outside ${name}'s data`)
     const last = extents.at(-1)
     if (last !== undefined && last.physical + last.length === physical) last.length += length
     else extents.push(row.extent)
@@ -83,7 +90,7 @@ export function judgeExtents(listing: string, fileBytes: number, deviceSectors: 
   if (hasOverlap(extents)) return declined('two extents share a sector')
   if (extents.length > EXTENTS_MAX)
     return declined(
-      `STATE's free room is too fragmented: ${extents.length} extents, of at most ${EXTENTS_MAX}`,
+      `${name}'s free room is too fragmented: ${extents.length} extents, of at most ${EXTENTS_MAX}`,
     )
   return { kind: 'extents', extents }
 }

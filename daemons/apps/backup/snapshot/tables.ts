@@ -1,18 +1,18 @@
 // The tables of device-mapper, and what dmsetup says of them. docs/protocols/state-snapshot.md, "Devices"
 
-import type { Extent } from './extents.ts'
+import { BLOCK_BYTES, type Extent, SECTOR_BYTES } from './extents.ts'
 
 /** The first write to a chunk copies all of it. */
 const CHUNK_SECTORS = 64
 
-/** The partition or the opened LUKS volume that holds STATE. */
+/** The disk, partition, array or opened LUKS volume that holds a file system. */
 export interface Backing {
   /** `MAJOR:MINOR` */
   device: string
   sectors: number
 }
 
-/** `parseOrigin` reads the table of the device that STATE is mounted through. It knows only the two that we load. */
+/** `parseOrigin` reads the table of the device that a volume is mounted through. It knows only the two that we load. */
 export function parseOrigin(
   table: string,
 ): { kind: 'linear' | 'snapshot-origin'; backing: Backing } | { kind: 'unknown' } {
@@ -39,6 +39,14 @@ export function cowTable({ device }: Backing, extents: readonly Extent[]): strin
   return extents
     .map(({ logical, length, physical }) => `${logical} ${length} linear ${device} ${physical}\n`)
     .join('')
+}
+
+/**
+ * `anchorLine` ends the table of a data disk's store with a block of the loop device that keeps its file. The store is a
+ * whole number of chunks, and the kernel uses no chunk that is incomplete, so nothing is ever written there.
+ */
+export function anchorLine(storeBytes: number, loop: string): string {
+  return `${storeBytes / SECTOR_BYTES} ${BLOCK_BYTES / SECTOR_BYTES} linear ${loop} 0\n`
 }
 
 /** `snapshotTable` keeps the list of copied chunks in memory alone (`N`), since no snapshot outlives a boot. */

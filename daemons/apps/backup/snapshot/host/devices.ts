@@ -1,16 +1,16 @@
 // The calls of dmsetup. None is `suspend`: `resume` freezes, switches and thaws in one system call, so a process that
-// dies cannot leave STATE frozen.
+// dies cannot leave a file system frozen.
 
 import { readFile } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
 import { runTool } from '#lib/host/run.ts'
 import { type Mount, parseMounts } from '../mounts.ts'
 import { parseOrigin } from '../tables.ts'
+import { STATE } from '../volumes.ts'
 
-/** The initrd, grow-state and 54-orlop-state.rules know these names too. */
-export const ORIGIN = 'orlop-origin'
-export const COW = 'orlop-cow'
-export const SNAPSHOT = 'orlop-snapshot'
+export const ORIGIN = STATE.origin
+export const COW = STATE.cow
+export const SNAPSHOT = STATE.snapshot
 
 export interface Device {
   /** `MAJOR:MINOR` */
@@ -53,9 +53,9 @@ export async function createDevice(
   return device
 }
 
-/** `readOrigin` returns the table that is active under STATE. */
-export async function readOrigin(): Promise<ReturnType<typeof parseOrigin>> {
-  return parseOrigin(await dmsetup(['table', ORIGIN]))
+/** `readOrigin` returns the table that is active under a volume. */
+export async function readOrigin(origin: string = ORIGIN): Promise<ReturnType<typeof parseOrigin>> {
+  return parseOrigin(await dmsetup(['table', origin]))
 }
 
 /** `readMounts` lists the mounts of this process's namespace. */

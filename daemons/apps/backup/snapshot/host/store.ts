@@ -49,16 +49,30 @@ export async function makeStore(
 ): Promise<Device> {
   const { file } = store
   held.set(file, await open(file, 'wx', 0o600))
+  // From then on not even root can delete, shorten or defragment the file, which would give its blocks to another.
+  const protect = () => runTool('chattr', ['+i', file])
+  return await layDevice(backing, bytes, { name: 'STATE', file, protect, map: table => store.map(table) })
+}
+
+/**
+ * `layDevice` gives an empty file its blocks, and returns a device that has proved to lie on them.
+ *
+ * @param protect keeps the blocks with the file, whatever happens to this process
+ */
+export async function layDevice(
+  backing: Backing,
+  bytes: number,
+  { name, file, protect, map }: Pick<Store, 'file' | 'map'> & { name: string; protect(): Promise<unknown> },
+): Promise<Device> {
   await runTool('fallocate', ['--length', String(bytes), file])
-  const extents = await extentsOf(file, bytes, backing)
+  const extents = await extentsOf(file, bytes, backing, name)
   const marks = await writeMarks(file, extents)
-  // From here on not even root can delete, shorten or defragment the file, which would give its blocks to another.
-  await runTool('chattr', ['+i', file])
+  await protect()
   const table = cowTable(backing, extents)
   // Blocks that the file has left before that would still have their marks.
-  if (cowTable(backing, await extentsOf(file, bytes, backing)) !== table)
+  if (cowTable(backing, await extentsOf(file, bytes, backing, name)) !== table)
     throw new UserError(`${file} has moved on the disk`)
-  const device = await store.map(table)
+  const device = await map(table)
   await checkMarks(device, marks)
   return device
 }
@@ -79,8 +93,13 @@ export function isStoreUnlinked({ file }: Store = STATE_STORE): boolean {
   return held.has(file) && !existsSync(file)
 }
 
-async function extentsOf(file: string, bytes: number, { sectors }: Backing): Promise<Extent[]> {
-  const verdict = judgeExtents((await runTool('filefrag', ['-e', '-b512', file])).toString(), bytes, sectors)
+async function extentsOf(file: string, bytes: number, { sectors }: Backing, name: string): Promise<Extent[]> {
+  const verdict = judgeExtents(
+    (await runTool('filefrag', ['-e', '-b512', file])).toString(),
+    bytes,
+    sectors,
+    name,
+  )
   if (verdict.kind === 'declined') throw new UserError(verdict.why)
   return verdict.extents
 }
