@@ -1,16 +1,20 @@
+import { join } from 'node:path'
 import { edits, type Mistake } from '../lib/planted/bug.ts'
 
 const FOLDER = 'daemons/apps/backup/snapshot'
 
 function mistake(name: string, file: string, test: string, from: string, to: string): Mistake {
-  return { name, test: `${FOLDER}/${test}.test.ts`, edits: edits(`${FOLDER}/${file}.ts`, [from, to]) }
+  return { name, test: join(FOLDER, `${test}.test.ts`), edits: edits(join(FOLDER, `${file}.ts`), [from, to]) }
 }
 
 const inExtents = (name: string, from: string, to: string) => mistake(name, 'extents', 'extents', from, to)
 const inStore = (name: string, from: string, to: string) =>
   mistake(name, 'host/store', 'host/store', from, to)
 
-/** Mistakes that let a snapshot of STATE write to another file, or pass for more than it holds. */
+const inDiskStore = (name: string, from: string, to: string) =>
+  mistake(name, 'host/disk-store', 'host/disk-store', from, to)
+
+/** Mistakes that let a snapshot write to another file, or pass for more than it holds. */
 export const SNAPSHOT_LOSSES: readonly Mistake[] = [
   inExtents('a gap between extents is accepted', 'logical !== next', 'false'),
   inExtents('extents are joined over a foreign block', 'last.length === physical', 'last.length <= physical'),
@@ -35,6 +39,22 @@ export const SNAPSHOT_LOSSES: readonly Mistake[] = [
     'an unlinked store frees its blocks',
     "held.set(file, await open(file, 'wx', 0o600))",
     "await (await open(file, 'wx', 0o600)).close()",
+  ),
+  inDiskStore('the anchor may hold another file', 'anchor?.inode !== String(ino)', 'anchor === undefined'),
+  inDiskStore('the anchor can be detached under its device', 'table + anchorLine(bytes, loop)', 'table'),
+  mistake(
+    'the snapshots of two disks are taken while the app runs',
+    '../worker/host/points',
+    '../worker/host/points',
+    'snapshots.size < 2',
+    'true',
+  ),
+  mistake(
+    'a file that could not be marked is not read again',
+    '../worker/host/passes',
+    '../worker/host/points',
+    'isMarked ? next.sinceMs : pass.sinceMs',
+    'next.sinceMs',
   ),
   mistake('an origin with an offset is accepted', 'tables', 'extents', ') 0|snapshot', ') \\d+|snapshot'),
   mistake('a disk below a path counts as STATE', 'mounts', 'mounts', 'parent === mount.id &&', 'false &&'),

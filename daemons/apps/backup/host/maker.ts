@@ -23,6 +23,8 @@ import { problemOf, reasonOf, runWorker } from './work.ts'
 const AWAY_MINUTES_MAX = 30
 /** Points that are due this soon share the snapshot of one that is due now. */
 const EARLY_MINUTES = 3
+/** Points are made one at a time. The worker's unit knows this folder too. */
+const STAGE_FOLDER = '/var/cache/backups-stage'
 const FAILURES_BEFORE_CHECK = 3
 const RETRIED: readonly (number | undefined)[] = [STATUS.unknownId, STATUS.absent, STATUS.full]
 
@@ -56,6 +58,8 @@ export class Maker {
   readonly #turns = new Turns()
   /** By app, since when its backup machine has not answered. */
   readonly #awaySince = new Map<string, number>()
+  /** The apps whose last try has frozen them, and failed. */
+  readonly #frozenInVain = new Set<string>()
 
   constructor(context: Context, places: Places, jobs: Jobs) {
     this.#context = context
@@ -74,7 +78,8 @@ export class Maker {
         const everyMs = everyOf(policyOf(records.get('settings'), job.name), record, minuteMs)
         if (everyMs === 0 || !['running', 'failed'].includes(job.head.phase)) continue
         const isMending = this.#isAfterDamage(job.name, record) && record.failures === 0
-        waits.set(job, isMending ? 0 : dueIn(record, everyMs, minuteMs, Date.now()))
+        const wasFrozen = this.#frozenInVain.has(job.name)
+        waits.set(job, isMending ? 0 : dueIn(record, everyMs, minuteMs, Date.now(), wasFrozen))
       }
       if (!waits.values().some(ms => ms <= 0)) return
       const joins = ([job, ms]: [Job, number]): boolean =>
@@ -143,6 +148,8 @@ export class Maker {
     if (record === undefined)
       return 'error' in result ? result : { error: `${job.name} has another home now` }
     const { parent: _, isRefused: _refused, begunAt: _begun, problem, ...old } = record
+    if ('error' in result && result.wasFrozen) this.#frozenInVain.add(job.name)
+    else this.#frozenInVain.delete(job.name)
     if ('error' in result) {
       if (signal.aborted) return result
       if (problem?.why !== result.error) log(`${job.name}: no point: ${result.error}`)
@@ -150,6 +157,7 @@ export class Maker {
         failures: old.failures + 1,
         problem: problemOf(problem, result.error),
         tookMs: result.tookMs,
+        ...(result.pauses !== undefined && { pauses: result.pauses }),
         ...(result.status === STATUS.full && !old.isDirect && { isRefused: true }),
       }
       await records.put(`home.${job.name}`, { ...old, ...failed, triedAt })
@@ -214,7 +222,7 @@ export class Maker {
   }
 
   async #draft(job: Job, { cause, isAtRest }: Wish): Promise<Draft> {
-    const { records, data } = this.#context
+    const { records, data, root } = this.#context
     const { name: app, head, revision } = job
     const old = await this.#claim(job)
     const { skip, pauseMs } = policyOf(records.get('settings'), app)
@@ -244,6 +252,7 @@ export class Maker {
       images: references.length > 0 ? images : undefined,
       writers: isAtRest ? [] : revision.services.flatMap(({ name, data }) => (data.length > 0 ? name : [])),
       pauseMs,
+      stage: root + STAGE_FOLDER,
     }
     const isRoutine =
       order.parent !== undefined && old.place === record.place && old.last?.generation === generation

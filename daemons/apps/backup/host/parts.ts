@@ -19,9 +19,10 @@ export async function openBackupParts(
   const { root, keys, tools, minuteMs, log, signal } = neighbours
   const records = new BackupRecords({ keys, path: `${root}/var/lib/appd/backup/records.json`, log })
   await records.open(signal)
+  const context = { ...neighbours, records }
   let engine: Promise<{ routes: Route[]; run(): Promise<void> }> | undefined
   const load = () => {
-    engine ??= import('./engine.ts').then(({ openEngine }) => openEngine({ ...neighbours, records }))
+    engine ??= import('./engine.ts').then(({ openEngine }) => openEngine(context))
     return engine
   }
   void (async () => {
@@ -33,17 +34,27 @@ export async function openBackupParts(
   const patterns = [BACKUPS_PATH, `${BACKUPS_PATH}/**`, '/v1/repositories/**']
   return {
     records,
-    routes: patterns.flatMap(path =>
-      ['GET', 'HEAD', 'POST', 'DELETE'].map(method => ({ method, path, answer })),
-    ),
+    routes: [
+      {
+        method: 'POST',
+        path: `${BACKUPS_PATH}/snapshots`,
+        answer: async exchange => await (await import('./pausing.ts')).answerSnapshots(context, exchange),
+      },
+      ...patterns.flatMap(path =>
+        ['GET', 'HEAD', 'POST', 'DELETE'].map(method => ({ method, path, answer })),
+      ),
+    ],
     isWanted: () => records.get('settings')?.offsite !== undefined || (records.isFresh ? false : undefined),
     onChange: listener => records.onChange(listener),
     isOn: app =>
       records.get(`home.${app}`) !== undefined && policyOf(records.get('settings'), app).everyMs !== 0,
-    async notesFor(_, revision) {
+    async notesFor(app, revision) {
       if (records.get(`home.${revision.app}`) === undefined && !(await isThere(tools.marker)))
         return [NO_EXTENSION]
-      return uncovered(revision).map(key => `${key} is not backed up, because it is not data on the home`)
+      return [
+        ...uncovered(revision).map(key => `${key} is not backed up, because it is not data on the home`),
+        ...(await (await import('./pausing.ts')).pauseNotes(context, app, revision)),
+      ]
     },
     describe: apps => records.get('settings') && backupsOf(records, apps, minuteMs, Date.now()),
   }

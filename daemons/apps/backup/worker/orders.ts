@@ -23,12 +23,18 @@ export interface PointOrder {
   /** The services whose containers may write. Empty if they are known to have ended. */
   writers: string[]
   pauseMs: number
+  /** A folder on STATE for what is read during a pause. Without it, the app waits for the upload too. */
+  stage?: string
 }
 
 export interface Failed {
   error: string
   /** restic's. */
   status?: number
+  /** Why no snapshot has served the app; absent if one has, or the try has ended before that was known. */
+  pauses?: string
+  /** The app was frozen for this try. */
+  wasFrozen?: boolean
 }
 
 export interface Made {

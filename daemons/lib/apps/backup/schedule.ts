@@ -31,13 +31,25 @@ export function paceOf({ tookMs }: HomeRecord): number {
   return (1 + REST_FACTOR) * tookMs
 }
 
-/** `dueIn` returns the time until the next timed point; 0 or less if it is due. */
-export function dueIn(record: HomeRecord, everyMs: number, minuteMs: number, now: number): number {
+/**
+ * `dueIn` returns the time until the next timed point; 0 or less if it is due.
+ *
+ * @param wasFrozen the last try has frozen the app, so a failure is not tried again sooner than a success
+ */
+export function dueIn(
+  record: HomeRecord,
+  everyMs: number,
+  minuteMs: number,
+  now: number,
+  wasFrozen = false,
+): number {
   const { last, generation, triedAt, failures } = record
   // The clock has been set back.
   if (triedAt > now + minuteMs) return 0
-  if (failures > 0)
-    return triedAt + Math.max(paceOf(record), Math.min(everyMs, minuteMs * 2 ** (failures - 1))) - now
+  if (failures > 0) {
+    const retryMs = wasFrozen ? everyMs : Math.min(everyMs, minuteMs * 2 ** (failures - 1))
+    return triedAt + Math.max(paceOf(record), retryMs) - now
+  }
   if (last === undefined || last.generation < generation) return 0
   return triedAt + Math.max(everyMs, paceOf(record)) - now
 }

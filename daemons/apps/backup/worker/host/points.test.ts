@@ -1,12 +1,13 @@
 // A point is tagged whole only if it is of one instant. restic, mount, systemd and Docker are stand-ins.
 
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'
 import { useEnvironment } from '../../../../../test/lib/environment.ts'
+import { volumeOf } from '../../snapshot/volumes.ts'
 import { makePoints } from './points.ts'
 
 const RESTIC = `case "$*" in
@@ -18,7 +19,14 @@ const DECLINED = { kind: 'declined', why: 'it is a test' }
 /** `scripts` has, by a program's name, lines that run when it is called. */
 async function point(
   t,
-  { scripts = {}, prepared = DECLINED, writers = ['db'], starts = false, pauseMs = 60_000 },
+  {
+    scripts = {},
+    prepared = DECLINED,
+    writers = ['db'],
+    starts = false,
+    pauseMs = 60_000,
+    disks = ['a', 'a'],
+  },
 ) {
   const folder = await mkdtemp(`${tmpdir()}/orlop-points-`)
   t.teardown(() => rm(folder, { recursive: true }))
@@ -57,13 +65,18 @@ async function point(
     folder,
     dockerSocket: `${folder}/docker.sock`,
     progress: () => {},
-    prepare: async () => prepared,
+    prepare: async (_, { name }) => (typeof prepared === 'function' ? prepared(name, folder) : prepared),
+    find: async path => ({
+      kind: 'volume',
+      volume: volumeOf(`orlop-data-${disks[+path.endsWith('empty')]}`, `/${disks[+path.endsWith('empty')]}`),
+    }),
   }
   const [outcome] = await makePoints([order], around)
   const log = await readFile(`${folder}/log`, 'utf8')
   const steps =
-    log.match(/(?<=^restic --json )(backup|tag)|(?<=^systemctl )(freeze|thaw)|^(systemd-run|find|sync)/gm) ??
-    []
+    log.match(
+      /(?<=^restic --json )(backup|tag)|(?<=^systemctl )(freeze|thaw)|^(systemd-run|find|sync|take|dispose)/gm,
+    ) ?? []
   return { outcome, log, steps: steps.join(' ') }
 }
 
@@ -99,6 +112,53 @@ for (const [name, [more, first]] of Object.entries(unfit))
     t.equal((await point(t, { prepared: snapshot(more) })).steps, `${first}${PAUSED} tag`)
   })
 
+/** Each of two disks has one of the app's folders. */
+const twoDisks = (second = {}) => ({
+  disks: ['a', 'b'],
+  prepared: (name, folder) =>
+    snapshot({
+      holds: async path => path.endsWith('empty') === (name === '/b'),
+      take: () => appendFile(`${folder}/log`, 'take\n'),
+      [Symbol.asyncDispose]: () => appendFile(`${folder}/log`, 'dispose\n'),
+      ...(name === '/b' && second),
+    }),
+})
+const TAKEN = 'sync systemd-run freeze take take thaw'
+
+t.test('an app on two disks is frozen only while their snapshots are taken', async t => {
+  const { steps, outcome } = await point(t, twoDisks())
+  t.strictSame([steps, outcome.pauses], [`${TAKEN} backup tag dispose dispose`, undefined])
+})
+
+t.test('the snapshots of two disks count only together', async t => {
+  const { steps, outcome } = await point(t, twoDisks({ isValid: async () => false }))
+  t.equal(steps, `${TAKEN} backup dispose dispose ${PAUSED} tag`)
+  t.equal(outcome.pauses, 'the snapshot of /b ran out of room')
+  const started = await point(t, { ...twoDisks(), starts: true })
+  t.equal(started.steps, `${TAKEN} dispose dispose ${PAUSED} tag`, 'a container has started between them')
+})
+
+t.test('no app is frozen for a pass that cannot fit', async t => {
+  const { steps, outcome } = await point(t, { pauseMs: 1 })
+  t.match(steps, /^sync backup( sync find sync backup){2,3}$/)
+  t.match(outcome, { error: /^shop was not paused, because/, pauses: 'it is a test', wasFrozen: false })
+})
+
+t.test('what a pass beside the app could not mark is marked in the pause', async t => {
+  const scripts = {
+    restic: 'case "$*" in *--force*) sleep 2;; esac',
+    find: '[ -e "$0.failed" ] || { touch "$0.failed"; exit 1; }',
+  }
+  const times = (await point(t, { scripts, pauseMs: 2_000 })).log.match(/(?<=-newerct )\S+/g)
+  t.ok(times.length > 1)
+  t.equal(new Set(times).size, 1)
+})
+
+t.test('a try that fails in the pause says that it has frozen the app', async t => {
+  const { outcome } = await point(t, { scripts: { find: 'exit 1' } })
+  t.strictSame([outcome.pauses, outcome.wasFrozen], ['it is a test', true])
+})
+
 const failures = {
   'a file cannot be read': { writers: [], scripts: { restic: 'exit 3' } },
   'a file cannot be read in the snapshot': { prepared: snapshot(), scripts: { restic: 'exit 3' } },
@@ -107,7 +167,7 @@ const failures = {
   'the timer of the thaw cannot be set': { scripts: { 'systemd-run': 'exit 1' } },
   'the app cannot be frozen': { scripts: { systemctl: '[ "$1" != freeze ] || exit 1' } },
   'the changed files cannot be marked': { scripts: { find: 'exit 1' } },
-  'the pause runs out': { pauseMs: 1 },
+  'the pause runs out': { pauseMs: 500, scripts: { find: 'sleep 0.6' } },
   'a container starts in the pause': { starts: true },
 }
 for (const [name, options] of Object.entries(failures))

@@ -1,177 +1,138 @@
 // A point is of one instant: docs/protocols/apps-backup.md, "One instant".
 
-import { mkdir, stat, writeFile } from 'node:fs/promises'
-import { dirname } from 'node:path'
-import { IMAGES_FOLDER, POINT_FILE } from '#lib/apps/backup/manifest.ts'
-import { WHOLE } from '#lib/apps/backup/points.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
-import { namesIn } from '#lib/host/files.ts'
-import { runTool, tryTool } from '#lib/host/run.ts'
-import { Repository, type RunOptions } from '../../restic/host/repository.ts'
-import { ResticError, STATUS } from '../../restic/output.ts'
-import { prepareSnapshot, type StateSnapshot } from '../../snapshot/host/snapshot.ts'
+import { runTool } from '#lib/host/run.ts'
+import { ResticError } from '../../restic/output.ts'
+import { prepareSnapshot, type StateSnapshot, takeTogether } from '../../snapshot/host/snapshot.ts'
+import { findVolume } from '../../snapshot/host/volumes.ts'
+import { STATE, type Volume } from '../../snapshot/volumes.ts'
 import type { Failed, Made, PointOrder, Results } from '../orders.ts'
+import { byPause } from './passes.ts'
 import { whilePaused } from './pause.ts'
+import { live, save, sizesOf, type Workplace, whole } from './save.ts'
 
-/** File times are coarser than the clock. */
-const CLOCK_SLACK_MS = 1_000
-/** The longest that Node can wait. A walk takes as long as the data has files. */
-const WALK_MS_MAX = 2 ** 31 - 1
-const OVERFLOW = 'the snapshot of STATE ran out of room'
-
-interface Surroundings {
-  folder: string
-  dockerSocket: string
-  progress(done: number): void
-  /** A test has no device mapper. */
+interface Surroundings extends Workplace {
+  /** A test has no device mapper. With `prepare` alone, all its data lies on STATE. */
   prepare?: typeof prepareSnapshot
+  find?: typeof findVolume
 }
 
 type Outcome = Results['points'][number]
+/** A snapshot has served an order, or says why it cannot. */
+type Service = { kind: 'served'; outcome: Outcome } | { kind: 'unserved'; why: string }
 
-/** `makePoints` serves all apps that it can by one snapshot, and the others by two passes with a pause. */
+/** The orders that one instant serves, and the volumes with their data. */
+interface Group {
+  orders: PointOrder[]
+  volumes: Volume[]
+}
+
+/** `makePoints` serves all apps that it can by snapshots, and the others by two passes with a pause. */
 export async function makePoints(orders: readonly PointOrder[], around: Surroundings): Promise<Outcome[]> {
-  const outcomes = new Map<PointOrder, Outcome>()
+  const services = new Map<PointOrder, Service>()
   const running = orders.filter(({ writers }) => writers.length > 0)
-  const whys = running.length > 0 ? await bySnapshot(running, outcomes, around) : new Map()
+  for (const group of await groupsOf(running, services, around)) await bySnapshots(group, services, around)
+  const outcomes: Outcome[] = []
   for (const order of orders) {
-    if (outcomes.has(order)) continue
-    const why: string | undefined = whys.get(order)
-    outcomes.set(
-      order,
-      await outcomeOf(() => (why === undefined ? atRest(order, around) : byPause(order, why, around))),
-    )
+    const service = services.get(order)
+    if (service === undefined) outcomes.push(await outcomeOf(() => atRest(order, around)))
+    else if (service.kind === 'served') outcomes.push(service.outcome)
+    else {
+      let wasFrozen = false
+      const outcome = await outcomeOf(() => byPause(order, around, () => (wasFrozen = true)))
+      outcomes.push({ ...outcome, pauses: service.why, ...('error' in outcome && { wasFrozen }) })
+    }
   }
-  return orders.map(order => outcomes.get(order)!)
+  return outcomes
 }
 
-/** `bySnapshot` returns the orders that it has not served, each with the reason. */
-async function bySnapshot(
+/** `groupsOf` lets the apps of one volume share its snapshot. One with several has its own, since it is frozen for them. */
+async function groupsOf(
   orders: readonly PointOrder[],
-  outcomes: Map<PointOrder, Outcome>,
-  around: Surroundings,
-): Promise<Map<PointOrder, string>> {
-  const prepared = await (around.prepare ?? prepareSnapshot)(`${around.folder}/.state`)
-  if (prepared.kind === 'declined') return new Map(orders.map(order => [order, prepared.why]))
-  await using snapshot = prepared.snapshot
-  const whys = new Map<PointOrder, string>()
-  for (const order of orders)
-    for (const path of Object.values(order.data))
-      if (!(await snapshot.holds(path))) whys.set(order, `${path} is not all on STATE`)
-  const served = orders.filter(order => !whys.has(order))
-  const failure = served.length === 0 ? undefined : await snapshot.take().catch(failed)
-  const at = Date.now()
-  for (const order of served) {
-    const outcome = failure ?? (await outcomeOf(() => ofSnapshot(order, snapshot, at, around)))
-    if (failure !== undefined) whys.set(order, failure.error)
-    else if ('error' in outcome && !(await snapshot.isValid())) whys.set(order, OVERFLOW)
-    else outcomes.set(order, outcome as Outcome)
+  services: Map<PointOrder, Service>,
+  { prepare, find = prepare ? async () => ({ kind: 'volume', volume: STATE }) : findVolume }: Surroundings,
+): Promise<Group[]> {
+  const groups: Group[] = []
+  for (const order of orders) {
+    const volumes: Volume[] = []
+    for (const path of Object.values(order.data)) {
+      const found = await find(path).catch(error => ({ kind: 'none' as const, why: failed(error).error }))
+      if (found.kind === 'none') services.set(order, { kind: 'unserved', why: found.why })
+      else if (!volumes.some(({ origin }) => origin === found.volume.origin)) volumes.push(found.volume)
+    }
+    if (services.has(order)) continue
+    const isShared = (group: Group): boolean =>
+      volumes.length === 1 && group.volumes.length === 1 && group.volumes[0]!.origin === volumes[0]!.origin
+    const group = groups.find(isShared)
+    if (group === undefined) groups.push({ orders: [order], volumes })
+    else group.orders.push(order)
   }
-  return whys
+  return groups
 }
 
-async function ofSnapshot(
-  order: PointOrder,
-  snapshot: StateSnapshot,
-  at: number,
+async function bySnapshots(
+  { orders, volumes }: Group,
+  services: Map<PointOrder, Service>,
   around: Surroundings,
-): Promise<Made> {
-  const sourceOf = (path: string): Promise<string> => snapshot.pathOf(path)
-  const saved = await save(order, around, sourceOf, { at, parent: order.parent })
-  const sizes = await sizesOf(order, sourceOf)
-  if (!(await snapshot.isValid())) throw new UserError(OVERFLOW)
-  return await whole(order, { ...saved, sizes })
+): Promise<void> {
+  const decline = (some: readonly PointOrder[], why: string): void => {
+    for (const order of some) services.set(order, { kind: 'unserved', why })
+  }
+  await using stack = new AsyncDisposableStack()
+  const snapshots = new Map<Volume, StateSnapshot>()
+  for (const volume of volumes) {
+    const prepared = await (around.prepare ?? prepareSnapshot)(`${around.folder}/.${volume.origin}`, volume)
+    if (prepared.kind === 'declined') return decline(orders, prepared.why)
+    snapshots.set(volume, stack.use(prepared.snapshot))
+  }
+  const holders = new Map<string, StateSnapshot>()
+  for (const order of orders)
+    for (const path of Object.values(order.data)) {
+      for (const snapshot of snapshots.values()) if (await snapshot.holds(path)) holders.set(path, snapshot)
+      if (!holders.has(path))
+        decline([order], `${path} is not all on ${volumes.map(({ name }) => name).join(' or ')}`)
+    }
+  const served = orders.filter(order => !services.has(order))
+  if (served.length === 0) return
+  const at = await takeInstant(served[0]!, snapshots, around).catch(failed)
+  if (typeof at !== 'number') return decline(served, at.error)
+  const overflow = async (): Promise<string | undefined> => {
+    for (const [{ name }, snapshot] of snapshots)
+      if (!(await snapshot.isValid())) return `the snapshot of ${name} ran out of room`
+    return undefined
+  }
+  const sourceOf = (path: string): Promise<string> => holders.get(path)!.pathOf(path)
+  for (const order of served) {
+    const outcome = await outcomeOf(async () => {
+      const saved = await save(order, around, sourceOf, { at, parent: order.parent })
+      const [sizes, why] = [await sizesOf(order, sourceOf), await overflow()]
+      if (why !== undefined) throw new UserError(why)
+      return await whole(order, { ...saved, sizes })
+    })
+    const why = 'error' in outcome ? await overflow() : undefined
+    services.set(order, why === undefined ? { kind: 'served', outcome } : { kind: 'unserved', why })
+  }
+}
+
+/** `takeInstant` returns its time. The kernel switches one device at a time, so for several the app must hold still. */
+async function takeInstant(
+  order: PointOrder,
+  snapshots: ReadonlyMap<Volume, StateSnapshot>,
+  { dockerSocket }: Surroundings,
+): Promise<number> {
+  const take = () => takeTogether([...snapshots.values()])
+  if (snapshots.size < 2) await take()
+  else {
+    // The app then waits only for the flush of what it writes after this.
+    await runTool('sync', ['--file-system', '--', ...Object.values(order.data)])
+    await whilePaused(order, dockerSocket, take)
+  }
+  return Date.now()
 }
 
 async function atRest(order: PointOrder, around: Surroundings): Promise<Made> {
   const saved = await save(order, around, live, { at: Date.now(), parent: order.parent })
   return await whole(order, { ...saved, sizes: await sizesOf(order, live) })
-}
-
-/** `byPause` reads all while the app runs, and what has changed since while it is paused. */
-async function byPause(order: PointOrder, pauses: string, around: Surroundings): Promise<Made> {
-  const paths = Object.values(order.data)
-  const since = Math.floor((Date.now() - CLOCK_SLACK_MS) / 1000)
-  const flush = () => runTool('sync', ['--file-system', '--', ...paths])
-  await flush()
-  const first = await save(order, around, live, {
-    at: Date.now(),
-    parent: order.parent,
-    accepted: [STATUS.incomplete],
-  })
-  await flush()
-  const second = await whilePaused(order, around.dockerSocket, async signal => {
-    const at = Date.now()
-    await flush()
-    // A second store into a mapped page changes no time of its file, so restic must be made to read all that may differ.
-    const touch = ['-type', 'f', '-newerct', `@${since}`, '-exec', 'chmod', 'u+', '{}', '+']
-    await runTool('find', ['-H', ...paths, ...touch], { timeoutMs: WALK_MS_MAX })
-    return await save(order, around, live, { at, parent: first.id, signal })
-  })
-  return { ...(await whole(order, { ...second, sizes: await sizesOf(order, live) })), pauses }
-}
-
-async function live(path: string): Promise<string> {
-  return path
-}
-
-/** `sizesOf` counts blocks, so holes take no room. It leaves out a folder's own, so that an empty one has 0. */
-async function sizesOf(
-  { data }: PointOrder,
-  sourceOf: (path: string) => Promise<string>,
-): Promise<Record<string, number>> {
-  const sizes: Record<string, number> = {}
-  for (const [place, path] of Object.entries(data)) {
-    const source = await sourceOf(path)
-    // du fails if a file goes while it looks, and prints the sum of the others.
-    const { stdout } = await tryTool('du', ['-H', '--summarize', '--block-size=1', '--', source], {
-      timeoutMs: WALK_MS_MAX,
-    })
-    const [bytes, own] = [Number.parseInt(`${stdout}`, 10), await stat(source)]
-    if (bytes >= 0) sizes[place] = Math.max(0, bytes - (own.isDirectory() ? own.blocks * 512 : 0))
-  }
-  return sizes
-}
-
-/** `save` mounts the data at its places in a point, and runs restic there. */
-async function save(
-  { app, access, tags, manifest, data, images }: PointOrder,
-  { folder, progress }: Surroundings,
-  sourceOf: (path: string) => Promise<string>,
-  { at, parent, ...options }: { at: number; parent: string | undefined } & RunOptions,
-): Promise<Made> {
-  const cwd = `${folder}/${app}`
-  await mkdir(cwd, { recursive: true })
-  await runTool('mount', ['-t', 'tmpfs', '-o', 'mode=700', 'point', cwd])
-  try {
-    await writeFile(`${cwd}/${POINT_FILE}`, manifest, { mode: 0o600 })
-    for (const [place, path] of Object.entries(data)) await bind(await sourceOf(path), `${cwd}/${place}`)
-    if (images !== undefined) await bind(images, `${cwd}/${IMAGES_FOLDER}`)
-    const time = new Date(at).toISOString().slice(0, 19).replace('T', ' ')
-    // Left to itself, restic would take an unfinished point as the parent.
-    const base = parent === undefined ? ['--force'] : ['--parent', parent]
-    const args = ['backup', '--host', app, '--tag', tags, '--time', time, ...base, ...(await namesIn(cwd))]
-    const summary = (await new Repository(access).locking(args, { ...options, cwd, progress })).at(-1)
-    return { id: String(summary?.snapshot_id), at, bytes: Number(summary?.total_bytes_processed) }
-  } finally {
-    await runTool('umount', ['--lazy', cwd])
-  }
-}
-
-async function bind(source: string, target: string): Promise<void> {
-  const isFolder = (await stat(source)).isDirectory()
-  await mkdir(isFolder ? target : dirname(target), { recursive: true })
-  if (!isFolder) await writeFile(target, '')
-  await runTool('mount', ['--rbind', '-o', 'ro', source, target])
-}
-
-async function whole({ access, data }: PointOrder, made: Made): Promise<Made> {
-  const sizes = Object.keys(data).map(place => made.sizes?.[place] ?? Number.NaN)
-  const bytes = sizes.reduce((sum, one) => sum + one, 0)
-  return {
-    ...made,
-    id: await new Repository(access).tag(made.id, WHOLE, bytes >= 0 ? [`disk=${bytes}`] : []),
-  }
 }
 
 async function outcomeOf(work: () => Promise<Made>): Promise<Outcome> {
