@@ -309,6 +309,22 @@ export const ON_MACHINES: readonly Listed[] = [
     of: [...IMAGE, 'daemons/apps/backup/snapshot'],
   },
   {
+    path: 'test/vm/snapshot-disk.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 1100,
+    image: 'quick',
+    of: [...IMAGE, 'daemons/apps/backup/snapshot'],
+  },
+  {
+    path: 'test/vm/snapshot-apps.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 700,
+    image: 'quick',
+    of: [...IMAGE, 'daemons/apps/backup'],
+  },
+  {
     path: 'test/vm/snapshot-encrypted.test.ts',
     needs: 'machine',
     tier: 'long',

@@ -235,6 +235,7 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/forward.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/copy.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   { path: 'test/apps/access.test.ts', needs: 'processes', tier: 'quick', seconds: 12, of: APPS },
+  { path: 'test/apps/backup-pause.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/backup-restic.test.ts', needs: 'processes', tier: 'quick', seconds: 20, of: APPS },
   {
     path: 'test/cli/verbs.test.ts',
@@ -274,6 +275,7 @@ export const LISTED: readonly Listed[] = [
     'break-in': 150,
     versions: 250,
     trouble: 300,
+    'no-snapshot': 50,
     kills: 300,
   }).map(
     ([name, seconds]): Listed => ({
