@@ -1,4 +1,5 @@
 import { APPS, DOWNLOADS, FLEET, HOST, IMAGE, KEYS, KITS, type Listed, MESH, STORE, V3 } from './listed.ts'
+import { LONG_BACKUPS } from './table-backups.ts'
 import { ON_MACHINES } from './table-machines.ts'
 import { SLOW } from './table-slow.ts'
 
@@ -268,24 +269,7 @@ export const LISTED: readonly Listed[] = [
   },
   { path: 'test/apps/backup-cost.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/backup-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
-  ...Object.entries({
-    'sim-long': 500,
-    offsite: 170,
-    probe: 40,
-    'break-in': 150,
-    versions: 250,
-    trouble: 300,
-    'no-snapshot': 50,
-    kills: 300,
-  }).map(
-    ([name, seconds]): Listed => ({
-      path: `test/apps/backup-${name}.test.ts`,
-      needs: 'processes',
-      tier: 'long',
-      seconds,
-      of: APPS,
-    }),
-  ),
+  ...LONG_BACKUPS,
   { path: 'test/apps/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/pages.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
   { path: 'test/apps/cut.test.ts', needs: 'processes', tier: 'ci', seconds: 40, of: [...APPS, ...MESH] },

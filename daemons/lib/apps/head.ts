@@ -85,6 +85,8 @@ export interface Transfer {
   done?: string[]
   /** For a restore: files that are damaged in every place are left out. */
   allowsDamage?: boolean
+  /** For a restore: this machine's log of PostgreSQL is laid over the point, and reaches at least to `at`. */
+  log?: { machine: Home & { ip: string }; at: number }
 }
 
 export interface DataMount {

@@ -24,11 +24,20 @@ export async function deletePoints({ context, places, keeper }: Engine, name: st
   // A place that does not answer fails the command here, before anything is deleted.
   const hasRepository = (await repository?.wholePoints()) !== undefined
   // The copies on machines go first, since their machine would send them off-site again.
-  for (const site of sites.filter(({ repositories }) => repositories.includes(name)))
+  for (const site of sites.filter(({ repositories, logs = [] }) => [...repositories, ...logs].includes(name)))
     if ((await places.ask(site, name, 'delete')) === true) emptied.push(site.name)
   if (hasRepository && (await keeper.remover.forget(name, repository!, 'all')) > 0) emptied.push(OFFSITE)
   for (const key of [`keeper.${name}`, `home.${name}`] as const) await records.remove(key)
   return emptied
+}
+
+/** `deleteHere` is one machine's part in that, and tells whether it had points. The log is of no use without them. */
+export function deleteHere({ keeper, logs }: Engine, name: string): Promise<boolean> {
+  return keeper.turns.take(async () => {
+    const hadPoints = await keeper.remover.deleteRepository(name)
+    await logs?.store.remove(name)
+    return hadPoints
+  })
 }
 
 /** `deleteDamaged` deletes the damaged copies of one app's points, or of all. It returns a line for each place. */

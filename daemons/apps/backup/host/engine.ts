@@ -5,8 +5,10 @@ import { Replacement } from '../../data/host/replace.ts'
 import { writersOf } from '../../docker/host/writers.ts'
 import { ClusterPoints } from './cluster.ts'
 import type { Context } from './context.ts'
+import { Following } from './following.ts'
 import { Jobs } from './jobs.ts'
 import { Keeper } from './keeper.ts'
+import { Logs } from './logs.ts'
 import { Maker } from './maker.ts'
 import { watchProtection } from './offsite.ts'
 import { OldData } from './old-data.ts'
@@ -36,8 +38,10 @@ interface OpenEngine {
 /** `openEngine` puts the parts of backups together. */
 export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
   const { places = new Places(context), shelf = new Shelf(context, places) } = edges
-  const { store, records, machine, docker, tools, signal } = context
-  const [maker, keeper] = [new Maker(context, places, new Jobs(context)), new Keeper(context, places, shelf)]
+  const { store, records, machine, docker, tools } = context
+  const jobs = new Jobs(context)
+  const [maker, keeper] = [new Maker(context, places, jobs), new Keeper(context, places, shelf)]
+  const [following, logs] = [new Following(context, maker, jobs), new Logs(context, keeper, shelf)]
   const [scratch, cluster] = [
     new Scratch(context, shelf),
     new ClusterPoints(context, places, shelf, keeper.remover),
@@ -45,7 +49,7 @@ export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
   const runs = (app: string): Promise<boolean> => runsHere(context, app)
   const { replacement = new Replacement({ ...context, volumes: docker, runs }) } = edges
   const [tester, transfers] = [
-    new Tester(context, keeper, scratch),
+    new Tester(context, keeper, scratch, logs.store),
     new Transfers(context, places, maker, replacement),
   ]
   const oldData = new OldData(context, places, replacement)
@@ -60,6 +64,7 @@ export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
     transfers,
     replacement,
     oldData,
+    logs,
   }
 
   const isOwn = (name: string): boolean => {
@@ -71,18 +76,14 @@ export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
     if (store.apps() !== undefined) await records.flush(isOwn)
     await oldData.tend()
   }
-  const holdLease = async (): Promise<void> => {
-    while (!signal.aborted) {
-      const isAble = cluster.isWanted && (await isThere(tools.marker))
-      await clock.sleep(isAble ? await cluster.lease.tend(signal) : context.minuteMs / 12, signal)
-    }
-  }
   const looks = {
     verify: () => oldData.verify(),
     tend,
     maker: () => maker.look(),
     keeper: () => keeper.look(),
     tester: () => tester.look(),
+    following: () => following.look(),
+    logs: () => logs.look(),
     cluster: () => cluster.look(),
     protection: async () => (cluster.lease.isHeld ? await watchProtection(engine) : undefined),
   }
@@ -90,9 +91,19 @@ export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
   const keepUp = (look: () => Promise<void>) =>
     repeat(context, async () => ((await isThere(tools.marker)) ? await look() : undefined))
   return {
-    routes: [...clientRoutes(engine), ...siteRoutes(engine)],
+    routes: [...clientRoutes(engine), ...siteRoutes(engine), ...logs.routes()],
     looks,
-    run: async () => void (await Promise.all([holdLease(), ...Object.values(looks).map(keepUp)])),
+    run: async () => {
+      await Promise.all([holdLease(context, cluster), ...Object.values(looks).map(keepUp)])
+      await following.close()
+    },
+  }
+}
+
+async function holdLease({ tools, minuteMs, signal }: Context, cluster: ClusterPoints): Promise<void> {
+  while (!signal.aborted) {
+    const isAble = cluster.isWanted && (await isThere(tools.marker))
+    await clock.sleep(isAble ? await cluster.lease.tend(signal) : minuteMs / 12, signal)
   }
 }
 

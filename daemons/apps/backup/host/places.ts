@@ -17,6 +17,7 @@ import type { Context, Progress } from './context.ts'
 import { RUN_FOLDER } from './work.ts'
 
 export const BACKUPS_FOLDER = '/var/lib/backups'
+export const LOGS_FOLDER = `${BACKUPS_FOLDER}/logs`
 /** It stands for the cluster's keys where an app's name is expected. No app's name begins so. */
 export const CLUSTER = '_cluster'
 /** restic's server takes a folder of such a name for a part of a repository. */
@@ -38,6 +39,8 @@ export interface SiteFacts extends Pick<MachineRow, 'state' | 'old' | 'lost'> {
   usage: Usage
   /** The apps of which it has a repository. */
   repositories: string[]
+  /** The apps of which it has PostgreSQL's log. Absent if its release neither keeps nor lays one. */
+  logs?: string[]
 }
 
 export type Site = Machine & SiteFacts

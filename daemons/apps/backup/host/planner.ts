@@ -1,9 +1,9 @@
 import { outermost } from '#lib/apps/archive/manifest.ts'
 import type { AppManifest } from '#lib/apps/backup/manifest.ts'
 import { fitsHome, type Planned, planMove, planRestore, type Scene } from '#lib/apps/backup/plan.ts'
-import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
+import { nameOf, roomFor, shortName } from '#lib/apps/backup/points.ts'
 import { spareBytes } from '#lib/apps/backup/schedule.ts'
-import type { TransferBody, TransferPlan } from '#lib/apps/backup/shapes.ts'
+import type { Point, TransferBody, TransferPlan } from '#lib/apps/backup/shapes.ts'
 import type { Head, Home } from '#lib/apps/head.ts'
 import { neededPaths, withAppPaths } from '#lib/apps/mounted.ts'
 import { machinesNamed } from '#lib/apps/plan/home.ts'
@@ -19,6 +19,7 @@ import { type Catalogue, catalogueOf, type Found, olderThan, pointIn } from './c
 import type { Context } from './context.ts'
 import type { Places, Site } from './places.ts'
 import { PointReader } from './reader.ts'
+import { planReplay, type Replay } from './replay.ts'
 
 /** `logAt` is the time up to which the log of PostgreSQL is laid over the point. */
 type Amend = (head: Head, times: { pointAt: number; logAt?: number | undefined }) => Promise<Head>
@@ -79,6 +80,11 @@ function damageNotes(catalogue: Catalogue, app: string, point: Found, allowsDama
   return [`point ${number} is damaged at ${damaged.join(' and ')}${fate}`]
 }
 
+function behindNotes(point: Found, newest: Point | undefined): string[] {
+  const isBehind = newest !== undefined && nameOf(newest) !== nameOf(point) && newest.number > point.number
+  return isBehind ? [`the newer point ${newest.number} is not within reach`] : []
+}
+
 /** `Planner` plans restores and moves, and begins them by writing the head. */
 export class Planner {
   readonly #context: Context
@@ -90,7 +96,11 @@ export class Planner {
   }
 
   /** @param amend has the last word on the head, just before it is written. It throws to write none */
-  async restore(name: string, request: TransferBody, amend?: Amend): Promise<TransferPlan> {
+  async restore(
+    name: string,
+    request: TransferBody & { logAt?: number },
+    amend?: Amend,
+  ): Promise<TransferPlan> {
     const { records, fleet, store } = this.#context
     await this.#places.requireExtension()
     const [view, sites] = [await fleet.look(), await this.#places.sites()]
@@ -122,36 +132,63 @@ export class Planner {
       request.isDataOnly === true,
     )
     if (request.allowsDamage === true && planned.head) planned.head.transfer!.allowsDamage = true
+    const word = shortName(point, catalogue.points)
+    const replay = await this.#replay(request, planned, { point, word, manifest, sites, homeId: home.id })
     const incoming = {
       app: name,
       data: dataOf(manifest.data, revision, manifest.revision),
       disks: manifest.disks,
-      bytes: roomFor(point),
+      bytes: roomFor(point) + replay.bytes,
       needs: neededPaths(revision, manifest.data),
       shared: manifest.shared,
       isAtHome: app?.head.home?.id === home.id,
     }
-    const newest = record?.last
-    const isBehind =
-      request.point === undefined &&
-      newest !== undefined &&
-      nameOf(newest) !== nameOf(point) &&
-      newest.number > point.number
     const notes = [
       ...catalogue.notes,
       ...damageNotes(catalogue, name, point, request.allowsDamage === true),
-      ...(isBehind ? [`the newer point ${newest.number} is not within reach`] : []),
+      ...(request.point === undefined ? behindNotes(point, record?.last) : []),
+      ...replay.notes,
     ]
     const refusals = [...olderMachines(sites), ...(await targetRefusals(this.#places, sites, home, incoming))]
     if (amend && planned.head && request.index !== undefined)
-      planned.head = await amend(planned.head, { pointAt: point.at })
-    return await this.#finish(
-      name,
-      app,
-      planned,
-      { notes, refusals },
-      { ...request, home: home.id, point: nameOf(point) },
-    )
+      planned.head = await amend(planned.head, { pointAt: point.at, logAt: replay.log?.at })
+    const order = {
+      ...request,
+      home: home.id,
+      point: nameOf(point),
+      ...(replay.log && { logAt: replay.log.at }),
+    }
+    return await this.#finish(name, app, planned, { notes, refusals }, order)
+  }
+
+  /** `#replay` adds PostgreSQL's log to a plan, unless the user has named the point. An order names it in any case. */
+  async #replay(
+    request: TransferBody & { logAt?: number },
+    planned: Planned,
+    wanted: Parameters<typeof planReplay>[2],
+  ): Promise<Replay> {
+    if (request.point && request.logAt === undefined) return { bytes: 0, lines: [], notes: [] }
+    const [replay, { app, revision }] = [
+      await planReplay(this.#context, this.#places, wanted),
+      wanted.manifest,
+    ]
+    if (replay.log === undefined && request.logAt !== undefined)
+      throw new Refusal(409, `the log of ${app} has changed since the plan`, 'run the command again')
+    if (replay.log === undefined) return replay
+    planned.lines.splice(1, 0, ...replay.lines)
+    // If the database does not start, the failure names the command that restores `point` alone.
+    if (planned.head)
+      planned.head = {
+        ...planned.head,
+        point: wanted.word,
+        transfer: { ...planned.head.transfer!, log: replay.log },
+      }
+    const running = runningOf(this.#context.store.apps()?.get(app))?.number ?? revision.number
+    if (running !== revision.number && !request.isDataOnly)
+      replay.notes.push(
+        `the log may have changes that revision ${running} has made to the tables. --data-only keeps that revision`,
+      )
+    return replay
   }
 
   async move(name: string, request: TransferBody): Promise<TransferPlan> {

@@ -170,7 +170,7 @@ export class Shelf {
     const old = (await readIfThere(file))?.toString()
     if (old === id) return
     await mkdir(this.#folder, { recursive: true, mode: 0o700 })
-    for (const name of old === undefined ? [] : ['apps', 'cluster']) {
+    for (const name of old === undefined ? [] : ['apps', 'cluster', 'logs']) {
       if (!(await isThere(`${this.#folder}/${name}`))) continue
       await rename(`${this.#folder}/${name}`, `${this.#folder}/${name}.other-${old}-${Date.now()}`)
       log(`backups: the cluster has another password, so ${BACKUPS_FOLDER}/${name} is renamed`)

@@ -13,12 +13,14 @@ import type { Route } from '../../api/host/server.ts'
 import { Refusal } from '../../api/refusal.ts'
 import { mountPointOf } from '../../data/host/disk.ts'
 import type { Incoming, Replacement } from '../../data/host/replace.ts'
+import type { PointName } from '../follow/files.ts'
 import { sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
-import { deleteDamagedHere } from './deletion.ts'
+import { deleteDamagedHere, deleteHere } from './deletion.ts'
 import { Unsound } from './handover.ts'
 import { jobOf } from './jobs.ts'
 import type { Keeper } from './keeper.ts'
+import type { Logs } from './logs.ts'
 import type { Maker } from './maker.ts'
 import type { OldData } from './old-data.ts'
 import { CLUSTER, type Places, type SiteFacts } from './places.ts'
@@ -42,6 +44,7 @@ export interface Engine {
   transfers: Transfers
   replacement: Replacement
   oldData?: OldData
+  logs?: Logs
 }
 
 /** `posted` returns a route that takes JSON and answers in lines. A `*` in its path is an app's name. */
@@ -77,7 +80,7 @@ export async function caughtUp({ machine, signal }: Context, hasHeard: () => boo
 
 /** `siteRoutes` serves the other machines. */
 export function siteRoutes(engine: Engine): Route[] {
-  const { context, places, shelf, keeper, tester, transfers, replacement } = engine
+  const { context, places, shelf, keeper, tester, transfers, replacement, logs } = engine
   const { records, fleet } = context
   return [
     {
@@ -125,7 +128,8 @@ export function siteRoutes(engine: Engine): Route[] {
         throw error
       })
     }),
-    posted('/site/*/delete', name => keeper.turns.take(() => keeper.remover.deleteRepository(name))),
+    posted('/site/*/delete', name => deleteHere(engine, name)),
+    posted<PointName>('/site/*/logs', async (name, point) => (await logs?.store.logsFor(name, point)) ?? []),
     posted('/site/*/delete-damaged', name => deleteDamagedHere(engine, name)),
     posted<{ id: string }>('/site/*/hold', (name, { id }) => keeper.remover.holds.hold(name, `${id}`)),
     posted<{ id: string }>('/site/*/release', async (_, { id }) => keeper.remover.holds.release(`${id}`)),
@@ -140,7 +144,14 @@ export function siteRoutes(engine: Engine): Route[] {
   ]
 }
 
-async function factsOf({ context, shelf, replacement, oldData, transfers }: Engine): Promise<SiteFacts> {
+async function factsOf({
+  context,
+  shelf,
+  replacement,
+  oldData,
+  transfers,
+  logs,
+}: Engine): Promise<SiteFacts> {
   const old: SiteFacts['old'] = []
   for (const app of await replacement.apps()) {
     const apps = context.store.apps()
@@ -161,6 +172,7 @@ async function factsOf({ context, shelf, replacement, oldData, transfers }: Engi
     state: 'ready',
     usage: await shelf.usage(),
     repositories,
+    logs: (await logs?.store.apps()) ?? [],
     old,
     ...(lost.length > 0 && { lost: Object.fromEntries(lost) }),
   }

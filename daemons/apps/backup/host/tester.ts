@@ -1,7 +1,8 @@
 import { realpath } from 'node:fs/promises'
-import { isWithin } from '#lib/apps/archive/manifest.ts'
+import { isWithin, placeOf } from '#lib/apps/archive/manifest.ts'
 import type { Stored } from '#lib/apps/backup/points.ts'
 import type { RestoreTest } from '#lib/apps/backup/shapes.ts'
+import { mountsOf } from '#lib/apps/mounted.ts'
 import type { Service } from '#lib/apps/revision.ts'
 import { DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
@@ -11,6 +12,7 @@ import type { ContainerRequest } from '../../docker/shapes.ts'
 import { Copies } from '../../units/host/copies.ts'
 import { Inside } from '../../units/host/kernel.ts'
 import { checkOutput, verdictOf } from '../../units/passed.ts'
+import type { LogStore } from '../follow/host/store.ts'
 import type { Scope } from '../restic/host/check.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import { isTriable, TRIAL_LABEL, trialOf } from '../trial.ts'
@@ -18,6 +20,7 @@ import { checkAll } from './checks.ts'
 import type { Context, Progress } from './context.ts'
 import { getImage } from './images.ts'
 import { DAY_MINUTES, type Keeper } from './keeper.ts'
+import { replayHere } from './replay.ts'
 import type { Scratch, Unpacked } from './scratch.ts'
 import { reasonOf } from './work.ts'
 
@@ -30,20 +33,26 @@ const LOOKS_PER_MINUTE = 60
 /** A user's test waits this long for other readers, who keep it from healing. */
 const READERS_MINUTES_MAX = 2
 
+function aloneAdvice(app: string, { number }: Stored): string {
+  return `fleetctl restore ${app} ${number} restores the point alone`
+}
+
 /** `Tester` checks the repositories of a backup machine daily, and tries a restore weekly. */
 export class Tester {
   readonly #context: Context
   readonly #keeper: Keeper
   readonly #scratch: Scratch
+  readonly #logs: LogStore | undefined
   readonly #turns = new Turns()
   /** The apps of which a point has failed to be read. */
   readonly #suspects = new Set<string>()
   #isSwept = false
 
-  constructor(context: Context, keeper: Keeper, scratch: Scratch) {
+  constructor(context: Context, keeper: Keeper, scratch: Scratch, logs?: LogStore) {
     this.#context = context
     this.#keeper = keeper
     this.#scratch = scratch
+    this.#logs = logs
   }
 
   async look(): Promise<void> {
@@ -139,7 +148,11 @@ export class Tester {
       if (await this.#scratch.hasRoomFor(point)) {
         await using unpacked = await this.#scratch.unpack(repository!, point, progress)
         isUnpacked = true
+        const logAt = await this.#replay(unpacked, point)
         await this.#tryServices(unpacked, { repository: repository!, point }, test, progress)
+        if (logAt !== undefined) Object.assign(test, { logAt })
+        if (logAt !== undefined && test.hasFailed)
+          test.why += `. PostgreSQL's log was replayed; ${aloneAdvice(app, point)}`
       } else test.why = `${machine.name} has no room to unpack it, so it is only checked`
     } catch (error) {
       Object.assign(test, { hasFailed: true, why: reasonOf(error, this.#context) })
@@ -152,6 +165,18 @@ export class Tester {
     const proven = [...new Set([...this.#keeper.recordOf(app).proven, ...passed])]
     await this.#keeper.note(app, { test, proven })
     return needsCheck
+  }
+
+  /** `#replay` lays PostgreSQL's log over the copy, as a restore would, and returns how far that reaches. */
+  async #replay({ folder, manifest }: Unpacked, point: Stored): Promise<number | undefined> {
+    const { app, data, revision } = manifest
+    const paths = new Map(data.map(key => [key, `${this.#context.root}${folder}/${placeOf(key)}`]))
+    try {
+      return this.#logs && (await replayHere(this.#logs, app, point, { paths, mounts: mountsOf(revision) }))
+    } catch (error) {
+      const why = `PostgreSQL's log cannot be laid over the point: ${reasonOf(error, this.#context)}`
+      throw new UserError(why, aloneAdvice(app, point))
+    }
   }
 
   async #tryServices(

@@ -4,8 +4,9 @@ import { isWithin } from '#lib/apps/archive/manifest.ts'
 import type { AppManifest } from '#lib/apps/backup/manifest.ts'
 import { nameOf, roomFor } from '#lib/apps/backup/points.ts'
 import type { Transfer } from '#lib/apps/head.ts'
-import { neededPaths } from '#lib/apps/mounted.ts'
+import { mountsOf, neededPaths } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
+import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
@@ -20,6 +21,7 @@ import { jobOf } from './jobs.ts'
 import type { Maker } from './maker.ts'
 import type { Places } from './places.ts'
 import { type Copy, DamagedFiles, PointReader } from './reader.ts'
+import { replayFrom } from './replay.ts'
 import { reasonOf, runWorker } from './work.ts'
 
 /** fleet may call a unit gone a moment before Docker has ended its container. */
@@ -161,11 +163,30 @@ export class Transfers {
       .finally(unsubscribe)
     this.lost.set(name, lost)
     for (const path of lost) log(`${name}: ${printable(path)} is damaged in point ${word}, and is left out`)
+    await this.#replay(app, manifest.revision).catch(error => {
+      const why = `PostgreSQL's log cannot be laid over the point: ${reasonOf(error, this.#context)}`
+      if (!head.transfer!.allowsDamage)
+        throw new UserError(why, `fleetctl restore ${name} ${word} restores the point alone`)
+      log(`${name}: ${why}`)
+    })
     await this.#replacement.noteUnpacked(
       name,
       `${word} ${id}`,
       manifest.head.made.filter(key => manifest.data.some(top => isWithin(key, top))),
     )
+  }
+
+  /** `#replay` adds what the unpacked point lacks of the transfer's log, if it has one. */
+  async #replay({ name: app, head }: AppState, revision: Revision): Promise<void> {
+    const { log, point: word = '' } = head.transfer!
+    if (log === undefined) return
+    const [number = 0, generation = 0] = word.split('g').map(Number)
+    const files = {
+      paths: await this.#replacement.unpackedPaths(app, head.generation!),
+      mounts: mountsOf(revision),
+    }
+    if (files.paths.size > 0)
+      await replayFrom(this.#context, this.#places, log, { app, point: { number, generation }, files })
   }
 
   async #swap(app: AppState, isAsked: (app: AppState) => boolean): Promise<Result> {
@@ -174,6 +195,12 @@ export class Transfers {
     const { generation = 0, transfer } = head
     if (!(await this.#replacement.holds(name, generation, transfer!.point!))) await this.#unpack(app, isAsked)
     await this.#untilEnded(name)
+    // A home that is alive has written until now. The unpacked point has what the plan has promised without that.
+    await this.#replay(app, revisions.get(head.target)!).catch(error =>
+      this.#context.log(
+        `${name}: the last of PostgreSQL's log is left out: ${reasonOf(error, this.#context)}`,
+      ),
+    )
     await this.#wanted(name, isAsked)
     const made = new Set(await this.#replacement.swap(name, generation))
     // Data that the point lacks stays on its home, unless it is missing there too.

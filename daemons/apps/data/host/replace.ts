@@ -163,6 +163,13 @@ export class Replacement {
     return unpacked
   }
 
+  /** Returns, by key, where the parts of a generation are unpacked. There are none once their swap has begun. */
+  async unpackedPaths(app: string, generation: number): Promise<Map<string, string>> {
+    const { unpacked, swappingIn } = await this.#ledgers.read(app)
+    const parts = unpacked?.generation === generation && swappingIn !== generation ? unpacked.parts : []
+    return new Map(parts.map(({ key, path }) => [key, unpackedPath(key, path)]))
+  }
+
   noteUnpacked(app: string, source: string, made: string[]): Promise<void> {
     return this.#change(app, ledger => ({ ...ledger, unpacked: { ...ledger.unpacked!, source, made } }))
   }

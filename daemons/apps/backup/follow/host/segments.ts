@@ -1,0 +1,140 @@
+import { type FileHandle, statfs } from 'node:fs/promises'
+import { UserError } from '#lib/errors.ts'
+import { readUpTo } from '#lib/host/files.ts'
+import type { Control, Geometry } from '../control.ts'
+import { BATCH_BYTES, RECORD_BYTES_MAX } from '../frames.ts'
+import { addressOf, type Cursor, PAGE_HEADER_BYTES, scan, segmentName, timelineOf } from '../wal.ts'
+import { WAL_ENTRIES_MAX } from './database.ts'
+import type { Folder } from './folder.ts'
+
+/** A file that PostgreSQL has deleted keeps its room while it is open. They get this much, or a part of what is free. */
+const DELETED_BYTES_MAX = 512 << 20
+const DELETED_PART_MAX = 0.25
+/** Each read that does not reach the end of the log is followed by one that is so many times as long. */
+const GROWTH = 8
+
+export interface Batch {
+  log: Buffer
+  cursor: Cursor
+  /** `more` may follow at once. A `tablespace` record is next, and `beyond` is the cursor after it. */
+  stop: 'end' | 'more' | 'tablespace'
+  beyond?: Cursor
+}
+
+/**
+ * `Segments` reads the log from the files of pg_wal. A checkpoint renames or removes a file at once, so each is held
+ * open until the reader has passed it, and is known by the address in its first page when its name is gone.
+ */
+export class Segments {
+  readonly #wal: Folder
+  readonly #geometry: Geometry
+  readonly #named = new Map<string, FileHandle>()
+  /** The files whose names are gone. */
+  readonly #nameless = new Set<FileHandle>()
+  #current: { start: number; file: FileHandle } | undefined
+
+  constructor(wal: Folder, geometry: Geometry) {
+    this.#wal = wal
+    this.#geometry = geometry
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const file of [...this.#named.values(), ...this.#nameless]) await file.close()
+  }
+
+  /** Opens the new files, and lets those go that have no name and lie before `at`. @throws UserError */
+  async hold(at: number): Promise<void> {
+    const { timeline, segmentBytes } = this.#geometry
+    const entries = await this.#wal.entries(WAL_ENTRIES_MAX)
+    const names = new Set(entries.flatMap(({ name }) => (timelineOf(name) === timeline ? name : [])))
+    for (const [name, file] of this.#named)
+      if (!names.has(name) && this.#named.delete(name)) this.#nameless.add(file)
+    for (const name of names) {
+      const file = this.#named.has(name) ? undefined : await this.#wal.file(name)
+      if (file !== undefined) this.#named.set(name, file)
+    }
+    let deletedBytes = 0
+    for (const file of this.#nameless)
+      if (((await addressAt(file, 0)) ?? 0) + segmentBytes <= at) {
+        this.#nameless.delete(file)
+        if (this.#current?.file === file) this.#current = undefined
+        await file.close()
+      } else if ((await file.stat()).nlink === 0) deletedBytes += segmentBytes
+    if (this.#nameless.size > WAL_ENTRIES_MAX || (deletedBytes > 0 && deletedBytes > (await this.#room())))
+      throw new UserError('its log was deleted before it was sent')
+  }
+
+  /** Reads the whole records from a cursor on, up to about `BATCH_BYTES`. @throws UserError */
+  async batch(from: Cursor): Promise<Batch> {
+    const parts: Buffer[] = []
+    let [cursor, size] = [from, this.#geometry.pageBytes]
+    for (;;) {
+      const bytes = await this.#read(cursor.at, size)
+      const scanned = scan(bytes, cursor, this.#geometry)
+      const { length, cursor: next } = scanned.before ?? scanned
+      parts.push(bytes.subarray(0, length))
+      cursor = next
+      const done = (stop: Batch['stop']): Batch => ({ log: Buffer.concat(parts), cursor, stop })
+      if (scanned.stop === 'tablespace') return { ...done('tablespace'), beyond: scanned.cursor }
+      if (scanned.stop === 'end' || (scanned.stop === 'short' && bytes.length < size)) return done('end')
+      if (scanned.stop === 'switch' || cursor.at - from.at >= BATCH_BYTES) return done('more')
+      if (length === 0 && size === RECORD_BYTES_MAX)
+        throw new UserError(`its log has a record of over ${RECORD_BYTES_MAX >> 20} MiB`)
+      size = Math.min(size * GROWTH, length === 0 ? RECORD_BYTES_MAX : BATCH_BYTES)
+    }
+  }
+
+  /** Finds the end of the log as recovery would, from the last checkpoint on. @throws UserError */
+  async end({ checkpoint }: Control, signal?: AbortSignal): Promise<Cursor> {
+    let cursor = { at: checkpoint, last: 0, crc: 0 }
+    for (let isAtEnd = false; !isAtEnd; signal?.throwIfAborted()) {
+      const batch = await this.batch(cursor)
+      cursor = batch.beyond ?? batch.cursor
+      isAtEnd = batch.stop === 'end'
+    }
+    if (cursor.last === 0) throw new UserError('its log lacks the last checkpoint, or has an unknown format')
+    return cursor
+  }
+
+  /** `#read` returns fewer bytes where no file has the rest. */
+  async #read(at: number, size: number): Promise<Buffer> {
+    const { segmentBytes } = this.#geometry
+    const bytes = Buffer.allocUnsafe(size)
+    let done = 0
+    while (done < size) {
+      const offset = (at + done) % segmentBytes
+      const part = bytes.subarray(done, Math.min(size, done + segmentBytes - offset))
+      const file = await this.#fileAt(at + done - offset, at)
+      const count = file === undefined ? 0 : await readUpTo(file, part, offset)
+      done += count
+      if (count < part.length) break
+    }
+    return bytes.subarray(0, done)
+  }
+
+  async #fileAt(start: number, readerAt: number): Promise<FileHandle | undefined> {
+    if (this.#current?.start === start) return this.#current.file
+    const name = segmentName(start, this.#geometry)
+    if (!this.#named.has(name)) await this.hold(readerAt)
+    const file = this.#named.get(name) ?? (await this.#search(start))
+    if (file !== undefined && start <= readerAt) this.#current = { start, file }
+    return file
+  }
+
+  async #search(start: number): Promise<FileHandle | undefined> {
+    for (const file of [...this.#nameless, ...this.#named.values()])
+      if ((await addressAt(file, 0)) === start) return file
+    return undefined
+  }
+
+  async #room(): Promise<number> {
+    const { bavail, bsize } = await statfs(this.#wal.path)
+    return Math.min(DELETED_BYTES_MAX, bavail * bsize * DELETED_PART_MAX)
+  }
+}
+
+/** `addressAt` returns the position that the page at an offset of a file claims. */
+export async function addressAt(file: FileHandle, offset: number): Promise<number | undefined> {
+  const header = Buffer.alloc(PAGE_HEADER_BYTES)
+  return addressOf(header.subarray(0, await readUpTo(file, header, offset)))
+}

@@ -1,0 +1,248 @@
+import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { UserError } from '#lib/errors.ts'
+import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
+import { namesIn, readIfThere, unlessAbsent, writeFully } from '#lib/host/files.ts'
+import { KeyedTurns } from '#lib/turns.ts'
+import { Refusal } from '../../../api/refusal.ts'
+import { filesFor, type LogFile, logFile, logFilesIn, obsoleteFiles, type PointName } from '../files.ts'
+import {
+  cutFrames,
+  decodeStream,
+  encodeStream,
+  type Frame,
+  GONE,
+  keyFor,
+  type Stream,
+  unseal,
+} from '../frames.ts'
+
+const STREAM_FILE = 'stream.json'
+/** A file is read whole, and the room on the disk is looked at before each. */
+const FILE_BYTES = 8 << 20
+
+interface Options {
+  folder: string
+  password(): string
+  /** Throws if an app's log may not grow. */
+  requireRoom(app: string): Promise<void>
+}
+
+/** `StoredLog` says how far a stream brings a point. */
+export interface StoredLog {
+  stream: Stream
+  /** By the home's clock. */
+  time: number
+  bytes: number
+  /** More was received, and cannot be read any more. */
+  isDamaged?: boolean
+}
+
+/** `Heard` is the last frame of a stream, which may not be on disk because it had only the time. */
+interface Heard extends Pick<Frame, 'end' | 'time' | 'begun'> {
+  app: string
+  stream: Stream
+  /** Ends the connection. It is absent when that is over. */
+  cut?: (() => void) | undefined
+}
+
+/** `LogStore` keeps the streams that a backup machine receives, below `FOLDER/APP/STREAM`. */
+export class LogStore {
+  readonly #options: Options
+  /** By the folder of a stream. */
+  readonly #heard = new Map<string, Heard>()
+  /** By app. Making and removing files take turns. */
+  readonly #turns = new KeyedTurns()
+
+  constructor(options: Options) {
+    this.#options = options
+  }
+
+  apps(): Promise<string[]> {
+    return namesIn(this.#options.folder)
+  }
+
+  /**
+   * Writes the frames of one connection, and yields the end of each once it is on disk.
+   *
+   * @param sent what the home has been told is on disk
+   * @throws Refusal
+   */
+  async *receive(
+    app: string,
+    stream: Stream,
+    sent: number,
+    connection: { bytes: AsyncIterable<Buffer>; cut(): void },
+  ): AsyncGenerator<number> {
+    const [folder, key] = [this.#folderOf(app, stream), keyFor(this.#options.password(), app, stream)]
+    this.#heard.get(folder)?.cut?.()
+    if (sent > 0 && (await this.#endOf(app, stream)) < sent)
+      throw new Refusal(GONE, 'its backup machine has lost a part of the log')
+    let [end, out] = [sent, undefined as { file: FileHandle; begun: number; bytes: number } | undefined]
+    try {
+      for await (const sealed of cutFrames(connection.bytes)) {
+        const frame = unseal(sealed, key)
+        if (frame === undefined) throw new Refusal(400, 'the log has another password')
+        if (end > 0 && frame.from.at !== end) throw new Refusal(GONE, 'a part of the log has not arrived')
+        const { begun, time, log } = frame
+        const isNew = out?.begun !== begun || (out.bytes >= FILE_BYTES && log.length > 0)
+        if (isNew) {
+          await out?.file.close()
+          out = { file: await this.#create(app, stream, begun), begun, bytes: 0 }
+        }
+        if (isNew || log.length > 0) {
+          await writeFully(out!.file, sealed, out!.bytes)
+          await out!.file.datasync()
+          out!.bytes += sealed.length
+        }
+        end = frame.end
+        this.#heard.set(folder, { app, stream, end, time, begun, cut: connection.cut })
+        yield end
+      }
+    } finally {
+      const heard = this.#heard.get(folder)
+      if (heard?.cut === connection.cut) heard.cut = undefined
+      await out?.file.close()
+    }
+  }
+
+  /** Returns, by the place of each database, the time up to which a point's log has arrived. It reads no file. */
+  heardFor(app: string, point: PointName): Map<string, number> {
+    const serving = this.#heard
+      .values()
+      .filter(one => one.app === app && filesFor(point, one.stream, [logFile(0, one.begun)]).length > 0)
+    return new Map([...serving].sort((a, b) => a.time - b.time).map(one => [one.stream.place, one.time]))
+  }
+
+  /** Reads back all that goes beyond a point, and returns the stream of each database that reaches furthest. */
+  async logsFor(app: string, point: PointName): Promise<StoredLog[]> {
+    const logs: StoredLog[] = []
+    for (const stream of await this.#streams(app)) {
+      const [files, heard] = [await this.#filesOf(app, stream), this.#heard.get(this.#folderOf(app, stream))]
+      if (filesFor(point, stream, files).length === 0) continue
+      const log: StoredLog = { stream, time: 0, bytes: 0 }
+      let end = 0
+      for await (const { frame } of this.read(app, stream, point, () => (log.isDamaged = true))) {
+        log.bytes += frame.log.length
+        ;[log.time, end] = [frame.time, frame.end]
+      }
+      if (heard !== undefined && heard.end > end) log.isDamaged = true
+      else log.time = Math.max(log.time, heard?.time ?? 0)
+      logs.push(log)
+    }
+    return [...new Map(logs.sort((a, b) => a.time - b.time).map(log => [log.stream.place, log])).values()]
+  }
+
+  /** Gives the frames that a point needs, up to the first gap. */
+  read(app: string, stream: Stream, point: PointName, onDamage?: () => void) {
+    return this.#frames(app, stream, files => filesFor(point, stream, files), onDamage)
+  }
+
+  /** Deletes what the newest whole point of an app has made useless. */
+  prune(app: string, newest: PointName): Promise<void> {
+    return this.#turns.take(app, async () => {
+      for (const stream of await this.#streams(app)) {
+        const [folder, files] = [this.#folderOf(app, stream), await this.#filesOf(app, stream)]
+        const obsolete = obsoleteFiles(newest, stream, files)
+        // The last file of a live stream says where it goes on.
+        const isLive = this.#heard.get(folder)?.cut !== undefined
+        for (const file of obsolete) if (!isLive || file !== files.at(-1)) await rm(`${folder}/${file.name}`)
+        if (isLive || obsolete.length < files.length) continue
+        this.#heard.delete(folder)
+        await rm(folder, { recursive: true })
+      }
+    })
+  }
+
+  /** Deletes all of an app's log, at a user's command. */
+  remove(app: string): Promise<void> {
+    return this.#turns.take(app, async () => {
+      for (const [folder, heard] of this.#heard)
+        if (heard.app === app && this.#heard.delete(folder)) heard.cut?.()
+      await rm(`${this.#options.folder}/${app}`, { recursive: true, force: true })
+    })
+  }
+
+  /** Returns the room that an app's log takes. */
+  async bytesOf(app: string): Promise<number> {
+    const sizes: number[] = []
+    for (const stream of await this.#streams(app))
+      for (const { name } of await this.#filesOf(app, stream))
+        sizes.push((await unlessAbsent(stat(`${this.#folderOf(app, stream)}/${name}`)))?.size ?? 0)
+    return sizes.reduce((sum, size) => sum + size, 0)
+  }
+
+  /** A frame that a crash has cut off was not acknowledged, so the next file begins with it again. */
+  async *#frames(
+    app: string,
+    stream: Stream,
+    choose: (files: LogFile[]) => LogFile[],
+    onDamage: () => void = () => {},
+  ): AsyncGenerator<{ frame: Frame; sealed: Buffer }> {
+    const [folder, key] = [this.#folderOf(app, stream), keyFor(this.#options.password(), app, stream)]
+    let [end, isSound] = [0, true]
+    for (const { name } of choose(await this.#filesOf(app, stream))) {
+      const bytes = (await readIfThere(`${folder}/${name}`)) ?? Buffer.alloc(0)
+      try {
+        for await (const sealed of cutFrames([bytes])) {
+          const frame = unseal(sealed, key)
+          if (frame === undefined) throw new UserError('a frame is damaged')
+          // After damage at the very start, nothing says whether the frame follows the point without a gap.
+          if (end > 0 ? frame.from.at > end : !isSound) return onDamage()
+          isSound = true
+          if (frame.end < end) continue
+          end = frame.end
+          yield { frame, sealed }
+        }
+      } catch (error) {
+        if (!(error instanceof UserError)) throw error
+        isSound = false
+      }
+    }
+    if (!isSound) onDamage()
+  }
+
+  async #endOf(app: string, stream: Stream): Promise<number> {
+    let end = 0
+    for (const file of (await this.#filesOf(app, stream)).reverse()) {
+      for await (const { frame } of this.#frames(app, stream, () => [file])) end = frame.end
+      if (end > 0) break
+    }
+    return end
+  }
+
+  async #create(app: string, stream: Stream, begun: number): Promise<FileHandle> {
+    await this.#options.requireRoom(app)
+    return await this.#turns.take(app, async () => {
+      const [folder, last] = [this.#folderOf(app, stream), (await this.#filesOf(app, stream)).at(-1)]
+      if (last === undefined) {
+        await mkdir(folder, { recursive: true, mode: 0o700 })
+        await replaceFile(`${folder}/${STREAM_FILE}`, encodeStream(stream), { mode: 0o600 })
+        for (const made of [folder, dirname(folder), this.#options.folder]) await syncDirectory(dirname(made))
+      }
+      const path = `${folder}/${logFile((last?.sequence ?? 0) + 1, begun).name}`
+      await (await open(path, 'wx', 0o600)).close()
+      await syncDirectory(folder)
+      return await open(path, 'r+')
+    })
+  }
+
+  async #streams(app: string): Promise<Stream[]> {
+    const streams: Stream[] = []
+    for (const id of await namesIn(`${this.#options.folder}/${app}`)) {
+      const stream = decodeStream(
+        `${await readIfThere(`${this.#options.folder}/${app}/${id}/${STREAM_FILE}`)}`,
+      )
+      if (stream?.id === id) streams.push(stream)
+    }
+    return streams
+  }
+
+  async #filesOf(app: string, stream: Stream): Promise<LogFile[]> {
+    return logFilesIn(await namesIn(this.#folderOf(app, stream)))
+  }
+
+  #folderOf(app: string, { id }: Stream): string {
+    return `${this.#options.folder}/${app}/${id}`
+  }
+}

@@ -1,0 +1,80 @@
+// What the machines say about PostgreSQL's log, and when it needs a point: docs/protocols/apps-follow.md.
+
+import { volumeOf } from '../archive/manifest.ts'
+import { timeText } from './points.ts'
+
+/** A log that is further behind than this is a trouble. */
+export const LAG_MINUTES_MAX = 1
+/** So much log is replayed in about a minute. More asks for a point, which lets the backup machine drop it. */
+const REPLAY_BYTES_MAX = 1 << 30
+const REST_MINUTES = { min: 1, max: 15 }
+const REST_FACTOR = 5
+
+/** `FollowedDatabase` is a home's word about one database. It changes with the state, and not with each write. */
+export interface FollowedDatabase {
+  /** The key of its datum, and the path within that. */
+  place: string
+  /**
+   * - `following`: the newest point and the log have it as of a moment ago
+   * - `behind`: they have it up to `since`
+   * - `waiting`: the log serves no point yet, since `since`
+   * - `refused`: it cannot be followed
+   * - `stopped`: it does not run
+   */
+  state: 'following' | 'behind' | 'waiting' | 'refused' | 'stopped'
+  since?: number
+  why?: string
+}
+
+/** `Rest` keeps a database that restarts all the time from having points made all the time. */
+export interface Rest {
+  /** The points that were made in a row, each soon after the rest of the one before. */
+  count: number
+  until: number
+}
+
+interface Sending {
+  generation: number
+  /** The stream serves only points with a higher number. */
+  after: number
+  /** What it has sent since the last point was begun. */
+  bytes: number
+}
+
+interface Points {
+  last?: { generation: number; number: number; revision: number } | undefined
+  /** That of the last point that was begun. */
+  number?: number | undefined
+  begunAt?: number | undefined
+}
+
+/** `isServed` tells whether a stream can be laid over the newest point. */
+export function isServed({ generation, after }: Omit<Sending, 'bytes'>, { last }: Points): boolean {
+  return last?.generation === generation && last.number > after
+}
+
+/** `needsPoint` decides for a stream that the backup machine receives. */
+export function needsPoint(stream: Sending, points: Points, revision: number): boolean {
+  const isComing = points.begunAt !== undefined && (points.number ?? 0) > stream.after
+  // A restore takes the revision of its point, which must fit the tables that the log brings.
+  const isStale = points.last?.revision !== revision || stream.bytes > REPLAY_BYTES_MAX
+  return !isComing && (!isServed(stream, points) || isStale)
+}
+
+/** `restAfter` returns the rest after a point that the log has asked for. Its times are of one steady clock. */
+export function restAfter(old: Rest | undefined, beganAt: number, now: number, minuteMs: number): Rest {
+  const count = old !== undefined && beganAt - old.until < REST_MINUTES.max * minuteMs ? old.count + 1 : 1
+  const minutes = Math.min(REST_MINUTES.max, REST_MINUTES.min * 2 ** (count - 1))
+  return { count, until: now + Math.max(minutes * minuteMs, REST_FACTOR * (now - beganAt)) }
+}
+
+/** `placeText` names a database for people. */
+export function placeText(place: string): string {
+  const [top = '', ...rest] = place.split('/')
+  return [volumeOf(top) ?? top, ...rest].join('/')
+}
+
+/** `secondText` is `timeText` with the seconds. */
+export function secondText(at: number, now: number): string {
+  return timeText(at, now).replace(' UTC', `${new Date(at).toISOString().slice(16, 19)} UTC`)
+}
