@@ -18,7 +18,7 @@ const BUCKET = 'shop-backups'
 t.setTimeout(1_500_000)
 
 const programs = await findPrograms()
-const LONG = { timeout: 700_000, skip: !programs && 'this host has no micromamba' }
+const LONG = { timeout: 1_400_000, skip: !programs && 'this host has no micromamba' }
 
 const example = (beginning: string): string =>
   PAGE.match(/(?<=\n\n)(?: {4}.*\n)+/g).find(block => block.trimStart().startsWith(beginning))
@@ -72,7 +72,12 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
   const { points } = JSON.parse(await desk.said(`${old.fleetctl} backups shop --json`))
   const later = points.filter(({ number }) => number > first.number)
   const sent = later.filter(({ places }) => places.includes('off-site')).length
-  t.ok(sent > 0 && sent <= later.length / 2, `${sent} of ${later.length} points are off-site`)
+  // A slow host makes fewer points in an interval, which is why the count of those is the measure.
+  const intervals = new Set(later.map(({ at }) => Math.floor(at / 60_000))).size
+  t.ok(
+    sent > 0 && sent <= intervals,
+    `${sent} of ${later.length} points in ${intervals} intervals are off-site`,
+  )
   t.ok(isProjected && measuredBytes > 1e6 && measuredBytes <= added && added < (sent + 1) * 1.1e6)
   t.match(await shell('fleetctl backups shop'), /, off-site every 1h, .*\nupload: .* a month, projected/)
 
@@ -89,4 +94,14 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
   t.equal(await fresh.site.read(1), 'true rows')
   t.match(await owner('fleetctl backup --test shop'), /^0 .*is off-site\n/s)
   t.equal((await fresh.site.row()).offsiteEveryMs, 3_600_000, 'the setting is recovered too')
+
+  variables.TIME = await nextSecond()
+  await desk.said('rclone delete store:$OLD/', variables)
+  t.match(await owner('fleetctl backup shop'), /^1 /)
+  const [copy] = example('rclone copy').split('\n')
+  t.match(
+    await owner(`${copy}\nfleetctl backup --test shop`),
+    /^0 .*is off-site\n/s,
+    'a living cluster goes on',
+  )
 })

@@ -10,6 +10,8 @@ import { keyOf, World } from './world.ts'
 
 /** Daemons look every 5 s. A simulation lets them look a few times a day, and often in some hours. */
 const GAPS = [15 * MINUTE, 15 * MINUTE, HOUR, 5 * HOUR, 11 * HOUR, 23 * HOUR]
+/** The words for `--offsite-every`, which the seeds take in turn. */
+const OFFSITE_INTERVALS = ['24h', '', '', '7h', '', '168h']
 const EVENT_CHANCE = 0.25
 
 export interface YearResult {
@@ -23,7 +25,7 @@ export interface YearResult {
 export async function runYear(seed: number, days = 365): Promise<YearResult> {
   using world = new World()
   const year = new Year(world, new Random(seed))
-  await year.run(days)
+  await year.run(days, OFFSITE_INTERVALS[seed % OFFSITE_INTERVALS.length])
   return {
     violations: world.violations,
     lines: world.lines,
@@ -46,10 +48,11 @@ class Year {
     this.#random = random
   }
 
-  async run(days: number): Promise<void> {
+  async run(days: number, offsiteEvery: string): Promise<void> {
     const [world, random] = [this.#world, this.#random]
     this.#hasOffsite = random.chance(0.7)
     this.#real = await world.addCluster(random.pick([1, 2, 3, 3])).deploy({ hasOffsite: this.#hasOffsite })
+    await this.#real.ask('/settings', { 'offsite-every': offsiteEvery })
     for (const endAt = trueNow() + days * DAY; trueNow() < endAt && world.violations.length === 0;) {
       await this.#live(random.pick(GAPS))
       if (random.chance(EVENT_CHANCE)) await random.pick([...this.#faults, ...this.#deeds])()

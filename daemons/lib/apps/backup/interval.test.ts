@@ -80,3 +80,8 @@ t.test('an interval waits for a point that was begun in it, but not for ever', a
     [false, true, false, true, true],
   )
 })
+
+t.test('the first point after a pause does not wait for the end of its interval', async t => {
+  const [old, fresh] = [point(1, START), point(2, START + 3 * DAY + HOUR)]
+  t.strictSame(dueOffsite([fresh, old], [old], { everyMs: DAY, now: fresh.at }).includes(fresh), true)
+})
