@@ -111,7 +111,7 @@ await t.test('the first boot, and changed configurations', async t => {
   t.equal(await root('systemctl is-active fstrim.timer'), 'inactive', 'a disabled unit does not run')
   t.equal(
     await root(
-      'for f in /mnt/data/a /media/ephemeral/b /var/lib/data/pg; do lsblk -no SERIAL $(findmnt -no SOURCE -T $f); done',
+      'for f in /mnt/data/a /media/ephemeral/b /var/lib/data/pg; do lsblk -dno SERIAL $(findmnt -no SOURCE -T $f); done',
     ),
     'mnt\nmedia\ndata',
     'files lie on the disks',
@@ -211,7 +211,7 @@ await t.test('a first boot in which the configuration is applied when the networ
   t.comment(await root(JOURNAL))
   t.equal(await root('systemctl --failed --no-legend'), '')
   t.equal(
-    await root('cat /srv/e; echo; findmnt -no SOURCE /srv | tail -1 | xargs lsblk -no SERIAL'),
+    await root('cat /srv/e; echo; findmnt -no SOURCE /srv | tail -1 | xargs lsblk -dno SERIAL'),
     'fetched\nseed',
   )
   t.match(await root('resolvectl domain'), 'Global: example.test')
