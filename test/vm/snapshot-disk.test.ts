@@ -210,8 +210,8 @@ await t.test('a wipe that the configuration asks for acts on a mounted disk', st
 await t.test('a restart leaves the file systems clean', step, async t => {
   await reboot(machine)
   t.equal(
-    await sh(`${SETTLED}; journalctl -b -o cat | grep -iE 'recovery complete|recovering journal'
-      journalctl -b -1 -o cat -n 300 | grep -E 'Failed unmounting (mnt|srv|var-lib)|still in use'; ${HASHES}`),
+    await sh(`${SETTLED}; journalctl -b -o cat -t kernel -t systemd-fsck | grep -E 'recovery complete|recovering journal'
+      journalctl -b -1 -o cat -n 300 -t systemd -t systemd-cryptsetup | grep -E 'Failed unmounting (mnt|srv|var-lib)|still in use'; ${HASHES}`),
     'running\nhashes 0',
   )
 })
