@@ -7,6 +7,7 @@ t.test('create says what a cluster lacks to be left alone', async t => {
     '  an off-site place: orlop backups --to s3:https://HOST/BUCKET --kit FILE',
     '  alerts: orlop alerts --to URL',
     '  a ping that notices a dead cluster: orlop alerts --ping URL',
+    'To have an app restored by itself when the machine with its data dies: orlop backups APP --failover 5m',
   ])
   const all = { backups: { offsite: 'rest:https://host' }, alerts: { to: [{}], ping: {} } }
   t.strictSame(unsetLines(true, 1, all), [])

@@ -23,9 +23,17 @@ export function unsetLines(
     !alerts?.to?.length && ['alerts', `orlop alerts --to URL`],
     alerts?.ping === undefined && ['a ping that notices a dead cluster', `orlop alerts --ping URL`],
   ].filter(lack => lack !== false)
-  if (lacks.length === 0) return []
+  // It trades an outage for the last writes, so nobody lacks it who has not chosen it.
+  const offers = hasExtension && machines >= 3
   return [
-    `${hasExtension ? `The data of apps is backed up to ${place}. ` : ''}Still unset:`,
+    ...(lacks.length === 0
+      ? []
+      : [`${hasExtension ? `The data of apps is backed up to ${place}. ` : ''}Still unset:`]),
     ...lacks.map(([what, how]) => `  ${what}: ${how}`),
+    ...(offers
+      ? [
+          'To have an app restored by itself when the machine with its data dies: orlop backups APP --failover 5m',
+        ]
+      : []),
   ]
 }

@@ -1,4 +1,5 @@
 import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
+import type { FailoverBody } from '#lib/apps/failover/status.ts'
 import type { Seed, Transfer } from '#lib/apps/head.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
@@ -56,6 +57,15 @@ export interface Backups {
   notesFor(app: AppState | undefined, revision: Revision): Promise<string[]>
   /** Returns undefined if no machine has made backups. */
   describe(apps: readonly AppState[]): BackupsBody | undefined
+}
+
+/** `Failover` is what plans, listings and the start of a container need of it. */
+export interface Failover {
+  describe(app: AppState, view: FleetView): FailoverBody | undefined
+  /** Returns the notes for the plan of an app with data. */
+  notesFor(app: string): string[]
+  /** Returns when this machine may run a container on the app's home. With its ID, the fence then knows it. */
+  admit(app: string, progress: (line: string) => void, signal: AbortSignal, container?: string): Promise<void>
 }
 
 /** `SiteAway` is not a failure of a roll-out: the leader asks again. */

@@ -12,9 +12,10 @@ const CLOSE_MINUTES = 5
 const GATHER_MINUTES = 1
 const RETRY_MINUTES_MAX = 30
 const REMIND_MINUTES = 24 * 60
-/** These three keep the state below etcd's limit for a value. */
+/** These four keep the state below etcd's limit for a value. */
 const TROUBLES_MAX = 100
 const CHANGES_MAX = 50
+const EVENTS_MAX = 500
 const TEXT_LENGTH_MAX = 300
 
 export interface Look {
@@ -23,6 +24,8 @@ export interface Look {
   /** The sources that could not be seen. */
   unseen: readonly string[]
   arrival?: Arrival | undefined
+  /** Things that have happened. Each is told once, and never resolved. */
+  events?: readonly Trouble[] | undefined
   /** The time since this machine's last look; 0 for its first. */
   minutes: number
   now: number
@@ -55,6 +58,11 @@ export function afterLook(state: State, look: Look): State {
   const open = kept.filter(({ opened }) => opened !== undefined)
   const { remindAt, reminders } = remind(state.remindAt, open, look)
   const news = newsOf(look.arrival, state.announced, look.now)
+  const { told = [] } = state
+  const untold = (look.events ?? []).filter(({ key }) => !told.includes(key))
+  const events = untold.map(
+    (event): Change => ({ kind: 'opened', notice: noticeOf(event, event.since ?? look.now) }),
+  )
   const outboxes = look.hooks.map(id => {
     const old = state.outboxes[id]
     // A new URL is told all that is open, but not of a release that has arrived before it.
@@ -67,10 +75,18 @@ export function afterLook(state: State, look: Look): State {
           look,
         ),
       ]
-    return [id, queue(old, [...followed, ...reminders, ...news], look)]
+    return [id, queue(old, [...followed, ...reminders, ...events, ...news], look)]
   })
   const announced = look.arrival && { announced: look.arrival.version }
-  return { ...state, ...announced, troubles: kept, outboxes: Object.fromEntries(outboxes), remindAt }
+  const memory = untold.length > 0 && { told: [...told, ...untold.map(({ key }) => key)].slice(-EVENTS_MAX) }
+  return {
+    ...state,
+    ...announced,
+    ...memory,
+    troubles: kept,
+    outboxes: Object.fromEntries(outboxes),
+    remindAt,
+  }
 }
 
 /** `isDue` tells whether an outbox is to be sent now. */

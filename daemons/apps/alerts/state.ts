@@ -17,6 +17,8 @@ export interface State {
   pingFailure?: string
   /** The last release that was seen on all machines. */
   announced?: string
+  /** The keys of the last events, such as failovers. */
+  told?: string[]
 }
 
 export interface Tracked {
@@ -80,6 +82,7 @@ export function decodeState(text: string): State {
     ]
     const texts = [
       state.announced ?? '',
+      ...(state.told ?? []),
       ...notices.flatMap(({ key, level, what, why }) => [key, level, what, why]),
       ...queued.flatMap(({ news }) => (news === undefined ? [] : [news.version, news.fixes])),
     ]

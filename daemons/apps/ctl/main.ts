@@ -3,12 +3,15 @@ import { APPD_SOCKET } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { call } from '../api/host/call.ts'
+import { unfence } from '../failover/host/unfence.ts'
 import { SiteAway } from '../world.ts'
 
-const HELP = `appctl lets the unit of an app ask this machine's appd. People use fleetctl instead.
+const HELP = `appctl lets the unit of an app ask this machine's appd. People use fleetctl, except for unfence.
 
 usage: appctl create UNIT   checks its data, gets its image, and creates its container
        appctl ready UNIT    waits until the container is healthy, and gives it its names
+       appctl unfence APP   runs an app that is frozen for lack of a lease, until etcd or its backup machine answers.
+                            If it has failed over meanwhile, it runs twice, and what it writes here is set aside
 `
 /** appd or meshd may restart, and etcd may be away for a while. */
 const TRIES_MAX = 30
@@ -17,16 +20,17 @@ const RETRY_MS = 2_000
 const LONG_WAIT_MS = 5 * 60_000
 
 /** `main` runs appctl, and returns the status of the process. */
-export async function main(args: string[], socketPath = APPD_SOCKET): Promise<number> {
+export async function main(args: string[], socketPath = APPD_SOCKET, root = ''): Promise<number> {
   const [verb = '', unit] = args
   const wantsHelp = args.some(word => /^--?h(elp)?$/.test(word))
-  if (wantsHelp || !['create', 'ready'].includes(verb) || unit === undefined || args.length > 2) {
+  if (wantsHelp || !['create', 'ready', 'unfence'].includes(verb) || unit === undefined || args.length > 2) {
     if (!wantsHelp && args.length > 0)
       process.stderr.write(`appctl: invalid arguments: ${printable(args.join(' '))}\n`)
     process[wantsHelp ? 'stdout' : 'stderr'].write(HELP)
     return wantsHelp ? 0 : 2
   }
   const say = (line: string): void => void process.stderr.write(`${printable(line)}\n`)
+  if (verb === 'unfence') return await unfence(unit, say, root)
   for (let tries = 1; ; tries++) {
     const askedAt = performance.now()
     try {

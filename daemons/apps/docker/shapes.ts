@@ -28,6 +28,7 @@ export interface ListedContainer {
   State: ContainerState['Status']
   /** In seconds since 1970. */
   Created?: number
+  Labels?: Record<string, string> | null
 }
 
 export interface DockerEvent {

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { APPS_UNIT } from '#lib/apps/names.ts'
 import { allWithTraffic } from '#lib/apps/traffic/routes.ts'
 import { describeFailure } from '#lib/errors.ts'
+import type { KeyStoreOptions } from '#lib/etcd/host/open.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import type { Address } from '#lib/http/host/listen.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
@@ -35,7 +36,7 @@ import { Monitor, type MonitorOptions } from '../units/host/monitor.ts'
 import { followForNginx } from '../units/host/nginx.ts'
 import { Units } from '../units/host/units.ts'
 import type { Watcher } from '../world.ts'
-import { openBackups } from './backups.ts'
+import { bootOf, openSafeguards } from './backups.ts'
 import { fleetsEtcd, openEtcd } from './etcd.ts'
 import { type ImageParts, openImageParts } from './images.ts'
 import { type Surroundings, systemSurroundings } from './surroundings.ts'
@@ -51,30 +52,14 @@ export async function runDaemon(
   around = systemSurroundings(),
 ): Promise<number> {
   const { root, log } = around
-  const meshSocket = `${root}/run/mesh.sock`
-  const machineId = (await readFile(`${root}/etc/machine-id`, 'utf8')).trim()
   const readEtcd = () => fleetsEtcd(`${root}/etc/fleet/fleet.conf`, around.fleetUnit)
   const settings = await readEtcd()
-  const { keys } = await openEtcd(settings, log)
-  const store = new AppStore({ keys, clock, log })
-  const docker = new Docker(`${root}/run/docker.sock`)
-  const { sites, monitor, fleet, onListing } = clusterParts(
-    { machineId, docker, keys, store },
+  const { own, parts, docker, units, monitor, restart, imageParts, onListing } = await openParts(
+    settings,
     around,
-    meshSocket,
+    signal,
   )
-  const [mesh, users] = [new Mesh(meshSocket), new Users(docker)]
-  const machine = { id: machineId, name: around.hostName }
-  const data = openData({ root, machine, volumes: docker, log }, { sites, users, store })
-  const imageParts = await openImageParts({ machineId, docker, keys, store, fleet, sites }, around, signal)
-  const { images, courier, fetch } = imageParts
-  const view = () => fleet.view()
-  const units = new Units({ root, docker, images: { fetch }, mesh, store, data, monitor, users, view })
-  const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
-  const shared = { machine, keys, etcd: settings, store, fleet, docker, data, users, signal }
-  const backups = await openBackups({ ...shared, images: imageParts.forBackups }, around)
-  const own = { root, machineId, keys, store, fleet, sites }
-  const parts = { ...own, images, data, courier, ingress, mesh, backups, firewalls: new FirewallWatch(own) }
+  const { machineId, keys, store, fleet, sites, images, data, ingress, mesh, backups, failover } = parts
   const traffic = new Traffic({ ...own, haproxy: ingress.proxy.haproxy, minuteMs: around.roundMs })
   const apps = async () => allWithTraffic(...(await Promise.all([listing(parts), traffic.look()])))
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
@@ -82,7 +67,7 @@ export async function runDaemon(
   const server = new ApiServer(
     [
       ...appRoutes(parts).concat(maintenanceRoute(parts), answersRoute(store, around.proxy.nameServer)),
-      ...[alerts, backups, traffic].flatMap(part => part.routes),
+      ...[alerts, backups, failover, traffic].flatMap(part => part.routes),
       ...drainRoutes({ store, fleet, ingress, restart }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
@@ -108,6 +93,36 @@ export async function runDaemon(
   images.close()
   await imageParts.records.save()
   return status
+}
+
+/** `openParts` returns the parts that keep this machine's containers and data. */
+async function openParts(etcd: KeyStoreOptions, around: Surroundings, signal: AbortSignal) {
+  const { root, log } = around
+  const meshSocket = `${root}/run/mesh.sock`
+  const machineId = (await readFile(`${root}/etc/machine-id`, 'utf8')).trim()
+  const { keys } = await openEtcd(etcd, log)
+  const store = new AppStore({ keys, clock, log })
+  const docker = new Docker(`${root}/run/docker.sock`)
+  const { sites, monitor, fleet, onListing } = clusterParts(
+    { machineId, docker, keys, store },
+    around,
+    meshSocket,
+  )
+  const [mesh, users] = [new Mesh(meshSocket), new Users(docker)]
+  const machine = { id: machineId, name: around.hostName }
+  const data = openData({ root, machine, volumes: docker, log }, { sites, users, store })
+  const imageParts = await openImageParts({ machineId, docker, keys, store, fleet, sites }, around, signal)
+  const { images, courier, fetch } = imageParts
+  const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
+  const shared = { machine, keys, etcd, store, fleet, docker, data, users, signal }
+  const isAbsent = (id: string): boolean => ingress.absences.values.has(id)
+  const safeguards = await openSafeguards({ ...shared, images: imageParts.forBackups, isAbsent }, around)
+  const starting = { images: { fetch }, view: () => fleet.view(), failover: safeguards.failover }
+  const units = new Units({ root, docker, mesh, store, data, monitor, users, ...starting })
+  const own = { root, machineId, keys, store, fleet, sites }
+  const firewalls = new FirewallWatch(own)
+  const parts = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls }
+  return { own, parts, docker, units, monitor, restart, imageParts, onListing }
 }
 
 function openData(
@@ -157,7 +172,7 @@ async function servingParts(
   { root, roundMs, proxy: place, log }: Surroundings,
 ) {
   const ingress = new Ingress({ ...own, root, clock, place, lookMs: roundMs / LOOKS_PER_ROUND, log })
-  const boot = `${(await readIfThere(`${root}/proc/sys/kernel/random/boot_id`)) ?? ''}`.trim()
+  const boot = await bootOf(root)
   const restart = new PlannedRestart({
     ...{ ...own, boot, clock, log },
     absences: ingress.absences,

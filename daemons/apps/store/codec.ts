@@ -69,6 +69,10 @@ export function decodeHead(text: string): { head: Head; kept: string[] } {
       ...(isGood && { page }),
     }
   }
+  // A damaged mark of a failover makes its restore an ordinary one.
+  const { at, from, to, generation, pointAt, logAt = 0 } = head.failover ?? {}
+  if (![at, generation, pointAt, logAt].every(Number.isSafeInteger) || !texts([from?.name, to?.name]))
+    delete head.failover
   return { head, kept }
 }
 

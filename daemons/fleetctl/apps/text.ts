@@ -2,6 +2,7 @@
 
 import { portName } from '#lib/apps/access/published.ts'
 import { portLine } from '#lib/apps/access/reach.ts'
+import { failoverLines } from '#lib/apps/failover/status.ts'
 import type { RolloutFailure } from '#lib/apps/head.ts'
 import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
@@ -209,6 +210,7 @@ export function appLines(app: AppBody, now: number, backupAt?: number): string[]
     ...trafficLines([app]),
     ...services.flatMap(one => (one.root === undefined ? [] : `${one.name} ${rootText(one.root)}`)),
     ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is unreachable'}`]),
+    ...(app.failover ? failoverLines(app.failover, now) : []),
     ...(backupAt === undefined
       ? []
       : [

@@ -51,6 +51,20 @@ export interface Head {
   answered?: { good: number; target: number; routes: string[] }
   /** The app's routes answer 503. It is of no revision, and ends when the app is undeployed. */
   maintenance?: Maintenance
+  /** The last failover that was begun. */
+  failover?: Failover
+}
+
+/** `Failover` marks a restore that the backup machine has begun by itself. Times are in milliseconds since 1970. */
+export interface Failover {
+  at: number
+  from: Home
+  to: Home
+  /** The head's during that restore. */
+  generation: number
+  /** The time of the point, and the time up to which PostgreSQL's log is laid over it. */
+  pointAt: number
+  logAt?: number
 }
 
 export interface Maintenance {

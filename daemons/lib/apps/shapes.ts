@@ -1,6 +1,7 @@
 import type { Arch } from '../architecture.ts'
 import type { Protocol } from '../firewall/policy.ts'
 import type { BackupsBody } from './backup/shapes.ts'
+import type { FailoverBody } from './failover/status.ts'
 import type { Home, Phase, RolloutFailure, Seed, WorkNote } from './head.ts'
 import type { ChoiceChanges, Project } from './project.ts'
 import type { ContainerReport } from './reports.ts'
@@ -247,6 +248,8 @@ export interface AppBody {
   /** Clients add it from `GET /v1/traffic`, so that no other question waits for all machines. It is not part of the tag. */
   traffic?: AppTraffic
   maintenance?: { since: number; by: string; hasPage: boolean }
+  /** Absent unless it is set. It is not part of the tag. */
+  failover?: FailoverBody
   /** The machines whose proxy has yet to follow the last switch of `maintenance`, to on or to off. */
   laggingProxies?: string[]
 }

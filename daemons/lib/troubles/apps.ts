@@ -7,6 +7,7 @@ import { summaryOf } from '../apps/rollout/failure.ts'
 import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
 import { causeOf } from '../apps/status/cause.ts'
 import { workText } from '../apps/status/work.ts'
+import { failoverTroubles } from './failover.ts'
 import { maintenanceTroubles } from './maintenance.ts'
 import { isStopped, routeTroubles } from './routes.ts'
 import type { AlertHints, Dot, Level, Trouble } from './shapes.ts'
@@ -59,7 +60,14 @@ export function appTroubles(app: AppBody, now: number, backupAt?: number): Troub
       ...(dot?.machine && { dot }),
     }
     if (backupAt === undefined || !waitsForHome(app, service)) return [trouble]
-    const backup = `Its last backup is of ${clockText(backupAt, now)}`
+    const { failover } = app
+    // The failover has a message of its own, and a restore by hand would only race it.
+    if (failover !== undefined && 'to' in failover)
+      return [
+        { ...trouble, why: `${why}. It fails over to ${failover.to}`, alert: { ...alert, kind: 'effect' } },
+      ]
+    const refusal = failover?.waitMs ? `It does not fail over, because ${failover.why}. ` : ''
+    const backup = `${refusal}Its last backup is of ${clockText(backupAt, now)}`
     const command = `fleetctl restore ${app.name}`
     return [
       {
@@ -78,6 +86,7 @@ export function appTroubles(app: AppBody, now: number, backupAt?: number): Troub
     ...slowTroubles(app),
     ...ingressTroubles(app, now),
     ...maintenanceTroubles(app, now),
+    ...failoverTroubles(app),
   ]
 }
 

@@ -1,6 +1,11 @@
 // Readers of Docker's API, version 1.44. They skip what they do not understand.
 
-import { INTERNAL_LABEL, NETWORKS_LABEL, NETWORKS_LABEL_LENGTH_MAX } from '#lib/apps/network-labels.ts'
+import {
+  GENERATION_LABEL,
+  INTERNAL_LABEL,
+  NETWORKS_LABEL,
+  NETWORKS_LABEL_LENGTH_MAX,
+} from '#lib/apps/network-labels.ts'
 import { isAddress, isNetwork } from '../core/address.ts'
 import { fieldsIn, fieldsOf } from './json.ts'
 import { isContainerId, isNetworkName } from './report.ts'
@@ -23,6 +28,8 @@ export interface Container {
   readonly isOfApp?: boolean
   /** Compose's networks, by its label. Absent without one: it is then in all networks of its bridges. */
   readonly composeNetworks?: readonly string[]
+  /** From the label that appd gives the containers on an app's home. */
+  readonly generation?: number
   /** All of those are internal. */
   readonly isInternal?: boolean
 }
@@ -79,6 +86,7 @@ export function parseContainers(answer: unknown): Container[] {
     const { NetworkMode } = fieldsOf(HostConfig)
     const rank = ({ network }: { network: string }): string => (network === NetworkMode ? '' : network)
     const composeNetworks = composeNetworksOf(item)
+    const generation = textOf(labels[GENERATION_LABEL]) ?? ''
     return [
       {
         id,
@@ -91,6 +99,7 @@ export function parseContainers(answer: unknown): Container[] {
         portLabel: textOf(labels['orlop.port']),
         isTrusted: labels[TRUSTED_LABEL] === 'true',
         ...(labels[APP_LABEL] !== undefined && { isOfApp: true }),
+        ...(/^\d{1,15}$/.test(generation) && { generation: Number(generation) }),
         ...(composeNetworks && { composeNetworks, isInternal: labels[INTERNAL_LABEL] === 'true' }),
       },
     ]

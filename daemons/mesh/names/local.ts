@@ -57,9 +57,11 @@ export function reportOf(local: Local): { report: Report; problems: string[] } {
     }
     const { address, network } = place
     const compose = container.composeNetworks && { composeNetworks: container.composeNetworks }
+    const { generation } = container
+    const ofHome = generation !== undefined && { generation }
     return names.length === 0
       ? []
-      : [{ names, address, port, network, ...others, ...compose, container: container.id, state }]
+      : [{ names, address, port, network, ...others, ...compose, ...ofHome, container: container.id, state }]
   })
   const report = {
     networks: Object.fromEntries(open.map(({ name, subnet }) => [name, subnet])),

@@ -27,6 +27,8 @@ export interface Instance {
   readonly others?: Readonly<Record<string, string>>
   /** Compose's networks. Without them, as from an earlier release, it is in all networks of its bridges. */
   readonly composeNetworks?: readonly string[]
+  /** That of its app's data, if it runs on the app's home. */
+  readonly generation?: number
   readonly container: string
   readonly state: (typeof STATES)[number]
 }
@@ -108,7 +110,10 @@ function decodeByNetwork(
 }
 
 function decodeInstance(value: unknown, path: string): Instance {
-  const { names, address, port, network, others, composeNetworks, container, state } = objectOf(value, path)
+  const { names, address, port, network, others, composeNetworks, generation, container, state } = objectOf(
+    value,
+    path,
+  )
   const nameOf = (name: unknown, path: string) => check(name, path, isContainerName, '1 to 3 DNS labels')
   return {
     names: listOf(names, `${path}.names`, NAMES_MAX, nameOf),
@@ -126,9 +131,16 @@ function decodeInstance(value: unknown, path: string): Instance {
         decodeNetworkName,
       ),
     }),
+    ...(generation !== undefined && {
+      generation: check(generation, `${path}.generation`, isGeneration, 'a whole number'),
+    }),
     container: check(container, `${path}.container`, isContainerId, '64 hex digits'),
     state: check(state, `${path}.state`, isState, `one of ${STATES.join(', ')}`),
   }
+}
+
+function isGeneration(value: unknown): value is number {
+  return Number.isSafeInteger(value)
 }
 
 function isState(value: unknown): value is Instance['state'] {

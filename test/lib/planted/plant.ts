@@ -20,6 +20,7 @@ import { APPS_BUGS } from './apps.ts'
 import type { Mistake, PlantedBug } from './bug.ts'
 import { ETCD_BUGS } from './etcd.ts'
 import { V3_BUGS } from './etcd-v3.ts'
+import { FAILOVER_BUGS } from './failover.ts'
 import { MESH_BUGS } from './mesh.ts'
 import { ROLLOUT_BUGS } from './rollout.ts'
 
@@ -58,6 +59,7 @@ export const BUGS: readonly PlantedBug[] = [
   ...MESH_BUGS,
   ...ROLLOUT_BUGS,
   ...APPS_BUGS,
+  ...FAILOVER_BUGS,
   ...MISTAKES,
 ]
 

@@ -2,6 +2,7 @@ import { storeSentence } from '#lib/etcd/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { failoverNews } from '#lib/troubles/failover.ts'
 import type { Trouble } from '#lib/troubles/shapes.ts'
 import { troublesOf, unseenOf } from '#lib/troubles/troubles.ts'
 import { afterLook, afterTry, isDue, type Look } from '../decide.ts'
@@ -85,6 +86,7 @@ export class Sender {
       troubles: troublesOf(seen, Date.now()),
       unseen: unseenOf(seen, Date.now()),
       arrival: arrivalOf(seen),
+      events: seen.apps?.apps.flatMap(app => failoverNews(app, Date.now())),
       minutes,
     }
     const decided = afterLook(decodeState(old.text), this.#lookOf(settings, found))
@@ -132,7 +134,7 @@ export class Sender {
 
   #lookOf(
     { to, mutedUntil }: Settings,
-    found: Pick<Look, 'troubles' | 'unseen' | 'arrival' | 'minutes'>,
+    found: Pick<Look, 'troubles' | 'unseen' | 'arrival' | 'events' | 'minutes'>,
   ): Look {
     const [now, hooks] = [Date.now(), to.map(url => hookOf(url).id)]
     return { ...found, now, minuteMs: this.#around.roundMs, hooks, isMuted: now < mutedUntil }

@@ -31,7 +31,7 @@ import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
 import type { Mesh } from '../../units/host/mesh.ts'
-import type { Backups } from '../../world.ts'
+import type { Backups, Failover } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { dryRun } from '../dry-run.ts'
 import { readRedeploy, redeploy } from '../redeploy.ts'
@@ -70,6 +70,7 @@ export interface Parts {
   ingress: Ingress
   mesh?: Pick<Mesh, 'unreachable'>
   backups?: Backups
+  failover?: Failover
   firewalls?: FirewallWatch
   keys?: Pick<KeyStore, 'get'>
 }
@@ -192,12 +193,16 @@ async function rollBackAsPlanned(parts: Parts, name: string, request: RollbackBo
 }
 
 function describe(
-  { ingress, firewalls }: Parts,
+  { ingress, firewalls, failover }: Parts,
   app: AppState,
   view: FleetView,
   lastLine?: LastLine,
 ): AppBody {
-  return statusOf(app, view, lastLine, ingress.view(), firewalls?.view())
+  const state = failover?.describe(app, view)
+  return {
+    ...statusOf(app, view, lastLine, ingress.view(), firewalls?.view()),
+    ...(state && { failover: state }),
+  }
 }
 
 /** `firewallsFor` brings the firewalls up to date for `describe`, if one of these apps has a port. */

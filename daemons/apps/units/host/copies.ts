@@ -12,6 +12,8 @@ const FOLDER = '/run/apps'
 /** `Copy` is all that a container needs to start, so that it can while etcd is away. */
 export interface Copy extends Pick<Head, 'home' | 'made'> {
   service: Service
+  /** The head's `transferredIn`. */
+  generation?: number
 }
 
 type Version = Omit<Instance, 'index'>

@@ -27,6 +27,12 @@ export class Inside {
     return used === '' ? undefined : Math.max(0, Number(used) - Number(cache))
   }
 
+  /** Returns the memory that it needs on any machine. The cache of files grows into whatever is free. */
+  async heldBytes(): Promise<number> {
+    const figures = (await this.#ofGroup('memory.stat')).matchAll(/^(?:anon|shmem) (\d+)/gm)
+    return figures.reduce((sum, [, bytes]) => sum + Number(bytes), 0)
+  }
+
   /** The first process comes first. */
   async processes(): Promise<number[]> {
     const others = (await this.#ofGroup('cgroup.procs')).match(/\d+/g) ?? []

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { containerName, type Instance, instanceOf, unitOfContainer } from '#lib/apps/names.ts'
-import { NETWORKS_LABEL } from '#lib/apps/network-labels.ts'
+import { GENERATION_LABEL, NETWORKS_LABEL } from '#lib/apps/network-labels.ts'
 import type { Revision, Service, Volume } from '#lib/apps/revision.ts'
 import { type AppState, versionOf } from '#lib/apps/rollout/view.ts'
 import type { RunBody } from '#lib/apps/shapes.ts'
@@ -23,6 +23,7 @@ import { READER_LABEL, Users } from '../../docker/host/users.ts'
 import { PULLS_MAX } from '../../docker/image.ts'
 import type { ContainerRequest } from '../../docker/shapes.ts'
 import type { AppStore } from '../../store/store.ts'
+import type { Failover } from '../../world.ts'
 import { Answers, type AnswersOptions } from './answers.ts'
 import { Copies, type Copy } from './copies.ts'
 import type { Mesh } from './mesh.ts'
@@ -49,6 +50,7 @@ export interface UnitsOptions {
     AnswersOptions['monitor']
   view?: NonNullable<AnswersOptions['view']>
   users?: Users
+  failover?: Pick<Failover, 'admit'>
   clock?: Clock
 }
 
@@ -113,10 +115,11 @@ export class Units {
 
   /** Checks the data of an instance, and gets its image. */
   async #fetch(instance: Instance, progress: Progress, signal: AbortSignal): Promise<Copy> {
-    const { images, data } = this.#options
+    const { images, data, failover } = this.#options
     const { app } = instance
     const copy = await this.#copyOf(instance)
     const { service } = copy
+    if (service.isAtHome) await failover?.admit(app, progress, signal)
     await data.checkData(app, copy, service.data)
     await data.checkPaths?.(service)
     await images.fetch(service.image.reference, progress, signal)
@@ -132,7 +135,7 @@ export class Units {
     progress: Progress,
     signal: AbortSignal,
   ): Promise<void> {
-    const { docker, data, mesh } = this.#options
+    const { docker, data, mesh, failover } = this.#options
     const [{ app }, { service }] = [instance, copy]
     const user = service.files.length + service.data.length > 0 ? await this.#users.of(service) : undefined
     if (user !== undefined) await data.admit?.(app, service, user)
@@ -148,11 +151,16 @@ export class Units {
     signal.throwIfAborted()
     const { Id, Warnings } = await docker.createContainer(name, {
       ...request,
-      Labels: { ...request.Labels, [APP_LABEL]: app },
+      Labels: {
+        ...request.Labels,
+        [APP_LABEL]: app,
+        ...(service.isAtHome && { [GENERATION_LABEL]: `${copy.generation ?? 0}` }),
+      },
     })
     // The unit's `docker rm` may have come before the container was there.
     if (signal.aborted) await docker.removeContainer(Id)
     signal.throwIfAborted()
+    if (service.isAtHome) await failover?.admit(app, progress, signal, Id)
     for (const warning of Warnings ?? []) progress(`Docker warns: ${warning}`)
     // Until meshd has heard of it, the first container on a bridge would reach everything.
     if (request.Labels?.[NETWORKS_LABEL] !== undefined) await mesh.set('filter', Id)
@@ -296,8 +304,8 @@ export class Units {
         `${instance.app} has no revision with this unit`,
         'destroy the unit, or deploy again',
       )
-    const { home, made } = answer.app.head
-    return { service, made, ...(home && { home }) }
+    const { home, made, transferredIn } = answer.app.head
+    return { service, made, ...(home && { home }), ...(transferredIn && { generation: transferredIn }) }
   }
 }
 

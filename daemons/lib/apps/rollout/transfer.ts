@@ -1,5 +1,6 @@
 // The phase `preparing` of a restore or a move: docs/protocols/apps-backup.md, "Restore and move".
 
+import { isFailingOver } from '../failover/lease.ts'
 import type { Head, Transfer } from '../head.ts'
 import type { Revision } from '../revision.ts'
 import { isPastReturn, settled } from './begin.ts'
@@ -41,7 +42,9 @@ export function transferring(app: AppState, target: Revision, view: FleetView, t
   // A restore deletes nothing, and is needed most when the present data cannot be read.
   const isOptional = kind === 'restore' && step === 'save'
   const hasFailed = typeof task === 'object' && 'error' in task
-  if (isOptional && (!isUp || isLate || hasFailed)) return advanced(head, { ...transfer, step: 'swap' })
+  // A home that returns during a failover keeps its data for good, so no point must seem to hold that.
+  if (isOptional && (!isUp || isLate || hasFailed || isFailingOver(head)))
+    return advanced(head, { ...transfer, step: 'swap' })
   if (typeof task !== 'object')
     return wait(
       `${WORK[step]} on ${machine?.name}`,

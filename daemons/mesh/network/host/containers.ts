@@ -7,6 +7,7 @@ import type { Tool } from '../../kernel/host/tool.ts'
 import { Askers } from '../../names/askers.ts'
 import { Directory } from '../../names/directory.ts'
 import { type Listing, NO_LISTING } from '../../names/docker.ts'
+import { withoutFormerHomes } from '../../names/generations.ts'
 import { ActiveFile } from '../../names/host/active.ts'
 import { putFile, textIn } from '../../names/host/files.ts'
 import { DockerFollower } from '../../names/host/follower.ts'
@@ -173,8 +174,8 @@ export class ContainerNetwork {
   }
 
   #serve(listing: Listing, { networks }: Report): void {
-    this.#served = { machines: this.#machines }
-    this.#directory.update(this.#machines)
+    this.#served = { machines: withoutFormerHomes(this.#machines) }
+    this.#directory.update(this.#served.machines)
     this.#nearby.update(new Askers(listing, networks))
   }
 

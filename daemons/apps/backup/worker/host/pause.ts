@@ -1,10 +1,14 @@
+import { join } from 'node:path'
+import { fenceFile } from '#lib/apps/failover/files.ts'
 import { UserError } from '#lib/errors.ts'
+import { isThere } from '#lib/host/files.ts'
 import { runTool, tryTool } from '#lib/host/run.ts'
 import { Docker } from '../../../docker/host/docker.ts'
 import { writersOf } from '../../../docker/host/writers.ts'
 import type { PointOrder } from '../orders.ts'
 
 const THAW_UNIT = 'orlop-thaw'
+const FENCE_LOOK_MS = 1_000
 
 /**
  * `whilePaused` runs work while no container of an app can write. It freezes their scopes: after `docker pause` a
@@ -24,8 +28,16 @@ export async function whilePaused<T>(
     `the files that changed were not read within the pause of ${pauseMs / 1000} s`,
     `raise it by fleetctl backups ${app} --pause`,
   )
+  // The fence would thaw the containers in the middle of this pause, and the end of this pause would thaw the fence's.
+  const fenced = new UserError(`${app} is frozen, because its home has no lease`)
+  const isFenced = () => isThere(join(dockerSocket, '../..', fenceFile(app, 'frozen')))
+  if (await isFenced()) throw fenced
   const [beganAt, late] = [performance.now(), new AbortController()]
   const timer = setTimeout(() => scopes.length > 0 && late.abort(tooLong), pauseMs)
+  const watch = setInterval(
+    () => void isFenced().then(is => is && late.abort(fenced), late.abort.bind(late)),
+    FENCE_LOOK_MS,
+  )
   try {
     if (scopes.length > 0) await freeze(scopes, pauseMs)
     const result = await work(late.signal)
@@ -35,6 +47,7 @@ export async function whilePaused<T>(
     return result
   } finally {
     clearTimeout(timer)
+    clearInterval(watch)
     // A container that has ended has no scope, which fails the command. The timer then stays, and does no harm.
     if (scopes.length > 0 && (await tryTool('systemctl', ['thaw', ...scopes])).status === 0)
       await cancelThaw()
