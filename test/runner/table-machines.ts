@@ -620,6 +620,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: APPS,
   },
+  {
+    path: 'test/vm/backups/fence.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 2700,
+    image: 'quick',
+    of: APPS,
+  },
   { path: 'test/vm/backups/', needs: 'machines', tier: 'long', seconds: 2400, image: 'quick', of: APPS },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, image: 'quick', of: APPS },
   {

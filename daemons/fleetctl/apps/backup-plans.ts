@@ -14,7 +14,7 @@ export const STAYS_OFFSITE = 'note: the off-site place is append-only, so its co
 /** `policyPlan` also refuses the values that need no cluster to be judged. @throws UserError */
 export function policyPlan(name: string | undefined, changes: PolicyChanges, points: Points = []): string[] {
   const { on, skip = [], ...plain } = changes
-  const { keep } = changePolicy({}, plain, { machineNamed: word => ({ id: word, name: word }) })
+  const { keep, failoverMs } = changePolicy({}, plain, { machineNamed: word => ({ id: word, name: word }) })
   const words = Object.entries({ ...plain, ...(on !== undefined && { on }) }).concat(
     skip.map(word => ['skip', word]),
   )
@@ -32,6 +32,17 @@ export function policyPlan(name: string | undefined, changes: PolicyChanges, poi
     ...(changes.every === 'off' ? ['No more points are made by the clock, or before a deploy.'] : []),
     ...(skip.some(word => word !== '') ? ['Skipped data is in no further point.'] : []),
     ...(on ? [`The points move to ${on}.`] : []),
+    ...(failoverMs ? failoverPlan(changes) : []),
+  ]
+}
+
+function failoverPlan({ failover, follow }: PolicyChanges): string[] {
+  const loss = follow === 'off' ? 'all' : 'about a second of PostgreSQL, and of other data all'
+  return [
+    `When the home has been gone for ${failover}, the backup machine restores the app by itself.`,
+    `That loses ${loss} that was written since the last point. It stays on the old home's disk.`,
+    'A home that reaches neither etcd nor the backup machine for 2 minutes freezes the app. With three machines,',
+    'the app so stops if both other machines are down, until you run sudo appctl unfence APP on the home.',
   ]
 }
 

@@ -136,7 +136,7 @@ export class Machine {
     const world = this.#world
     const begin = (app, lease) => async commit => {
       await world.step(this, appd, 'plan', () => {})
-      await appd.sleep(world.random() * 20_000)
+      await appd.sleep(world.planMs)
       await commit()
       const generation = (app.head.generation ?? 0) + 1
       const failover = { at: world.calendar, from: lease.home, to: shared.machine, generation }

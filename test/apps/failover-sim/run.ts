@@ -106,7 +106,11 @@ async function storm(world: World): Promise<void> {
   // Each run has a climate of its own, since a few kinds of faults meet more often than all.
   const kinds = Object.keys(NEMESES).filter(kind => kind === 'isolate' || world.random() < 0.4)
   const chances = { rare: world.pick([0, 0.1, 0.3]), usual: world.pick([0, 0.001, 0.005]) }
-  Object.assign(world, { loss: world.pick([0, 0, 0.02, 0.2]), failure: world.pick([0, 0.3]) })
+  Object.assign(world, {
+    loss: world.pick([0, 0, 0.02, 0.2]),
+    failure: world.pick([0, 0.3]),
+    planMs: world.random() * 30_000,
+  })
   const strike = (machine: Machine, kind = world.pick(kinds), at = ''): void => {
     world.note(`${kind}: ${machine.name} ${at}`)
     NEMESES[kind]!(world, machine)
@@ -152,7 +156,8 @@ async function fallBack(world: World, machine: Machine): Promise<void> {
   Object.assign(world, { isCalm: false, loss })
 }
 
-async function calm(world: World): Promise<void> {
+/** `calm` ends all faults, and then the home's life. The app must be back after each. */
+export async function calm(world: World): Promise<void> {
   Object.assign(world, { isCalm: true, loss: 0, failure: 0 })
   world.note('calm')
   for (const machine of world.machines) if (machine.isOlder) machine.powerOff()

@@ -34,6 +34,8 @@ export class World {
   loss = 0
   /** The chance that a restore fails. */
   failure = 0
+  /** How long the plan of a restore takes. */
+  planMs = 27_000
   settings = { waitMs: 3 * MINUTE, on: 'b' }
   app = { name: 'shop', index: 1, head: { phase: 'running', good: 1, home: { id: 'a', name: 'a' } } }
   lease = { index: 0, lease: undefined }
@@ -92,6 +94,9 @@ export class World {
     return this.time.pass(minutes * MINUTE, () => {
       if (++events > EVENTS_PER_MINUTE_MAX * (1 + minutes)) this.fail('busy', 'a loop does not rest')
       if (this.running.length > 1) this.fail('two homes', `${this.running.join(' and ')} run at once`)
+      // The model's restore takes seconds, which would hide a home that thaws just then. An older release is stopped by fleet.
+      if (this.app.head.transfer && this.home.runs && !this.home.isOlder)
+        this.fail('not frozen', 'the home runs during a failover')
       if (this.#violation !== undefined) throw this.#violation
       return isDone()
     })
@@ -210,8 +215,10 @@ export class World {
     const { index, head } = this.app
     const { transfer, newHome, generation, ...rest } = head
     if (transfer === undefined || !this.hasEtcd(this.machineOf(newHome.id))) return
-    if (!this.areUnitsGone && this.random() < this.failure)
-      return this.writeHead(index, { ...rest, generation, phase: 'running' })
+    if (!this.areUnitsGone && this.random() < this.failure) {
+      this.writeHead(index, { ...rest, generation, phase: 'running' })
+      return
+    }
     this.areUnitsGone = true
     if (this.bootOf(head.home.id) !== undefined && this.home.isOn && this.home.memory.hasContainer) return
     this.areUnitsGone = false

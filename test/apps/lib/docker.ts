@@ -211,8 +211,9 @@ export class FakeDocker extends EventEmitter {
         .filter(([, { request }]) => labels.every(label => hasLabel(request.Labels ?? {}, label)))
       return [
         200,
-        listed.map(([name, { Id, State, Created }]) => ({
+        listed.map(([name, { Id, State, Created, request }]) => ({
           Id,
+          Labels: request.Labels,
           Names: [`/${name}`],
           State: State.Status,
           Created,

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
-import { runTool } from '#lib/host/run.ts'
+import { runTool, tryTool } from '#lib/host/run.ts'
 import { freePort } from '../../bench/etcd/host/stage.ts'
 import { openOriginals } from '../../compat/lib/programs.ts'
 import type { Lab } from '../apps/lab.ts'
@@ -33,11 +33,20 @@ export const POSTGRES_SERVICE = {
   deploy: { update_config: { monitor: '1s' } },
 }
 
+interface Dialect {
+  tables: string
+  /** It prints `row ID` after its commit. */
+  transaction(id: number): string
+}
+
 /** `Writer` sends one transaction after the other. After a lost connection it sends the last one again. */
 export class Writer {
   acknowledged = 0
   /** The longest time between two acknowledgements, since it was last set. */
   longestGapMs = 0
+  /** When each row was acknowledged. */
+  readonly times: number[] = []
+  readonly #dialect: Dialect
   readonly #connect: () => ChildProcess
   readonly #restMs: number
   #client: ChildProcess | undefined
@@ -45,7 +54,12 @@ export class Writer {
   #isStopped = true
 
   /** @param connect starts a shell of the database that ends at its first error */
-  constructor(connect: () => ChildProcess, restMs: number) {
+  constructor(
+    connect: () => ChildProcess,
+    restMs: number,
+    dialect: Dialect = { tables: TABLES, transaction },
+  ) {
+    this.#dialect = dialect
     this.#connect = connect
     this.#restMs = restMs
   }
@@ -73,12 +87,13 @@ export class Writer {
     for (; !this.#isStopped; await pause(RETRY_MS)) {
       const client = this.#connect()
       this.#client = client
-      const send = (): void => void client.stdin!.write(transaction(this.acknowledged + 1))
-      client.stdin!.on('error', () => {}).write(this.acknowledged === 0 ? `${TABLES}\n` : '')
+      const send = (): void => void client.stdin!.write(this.#dialect.transaction(this.acknowledged + 1))
+      client.stdin!.on('error', () => {}).write(this.acknowledged === 0 ? `${this.#dialect.tables}\n` : '')
       send()
       for await (const line of createInterface({ input: client.stdout! })) {
         if (line !== `row ${this.acknowledged + 1}`) continue
         this.acknowledged++
+        this.times.push(performance.now())
         this.longestGapMs = Math.max(this.longestGapMs, performance.now() - (lastAt ?? performance.now()))
         await pause(this.#restMs)
         lastAt = performance.now()
@@ -128,12 +143,27 @@ export class Postgres {
     return new Writer(() => spawn(file!, args, { env: this.#env, stdio: ['pipe', 'pipe', 'ignore'] }), restMs)
   }
 
+  /** Reads all tables and indexes by Debian's pg_amcheck, and returns its status and words. */
+  async amcheck(): Promise<string> {
+    const [file, ...args] = this.#words.map(word => word.replace(/\/psql$/, '/pg_amcheck'))
+    const flags = args.toSpliced(
+      args.indexOf('-XAtq'),
+      3,
+      '--install-missing',
+      '--heapallindexed',
+      '--parent-check',
+      '--progress',
+    )
+    const { status, stdout, stderr } = await tryTool(file!, [...flags, '-d', 'postgres'], { env: this.#env })
+    return `${status} ${stdout}${`${stderr}`.trim().split('\n').at(-1)}`
+  }
+
   /** Returns the numbers of `TALLY`, once the database answers. */
-  async tally(): Promise<number[]> {
+  async tally(triesMax = 300): Promise<number[]> {
     const [file, ...args] = this.#words
     for (let tries = 1; ; tries++, await pause(RETRY_MS)) {
       const ask = runTool(file!, [...args, '-c', TALLY], { env: this.#env })
-      const said = await ask.catch(error => (tries < 300 ? undefined : Promise.reject(error)))
+      const said = await ask.catch(error => (tries < triesMax ? undefined : Promise.reject(error)))
       if (said !== undefined) return numbersOf(`${said}`)
     }
   }

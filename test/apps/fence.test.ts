@@ -1,0 +1,164 @@
+// The fence's script, with the files that appd writes for it.
+
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { readIfThere } from '#lib/host/files.ts'
+import { whilePaused } from '../../daemons/apps/backup/worker/host/pause.ts'
+import { main as appctl } from '../../daemons/apps/ctl/main.ts'
+import { SystemFence } from '../../daemons/apps/failover/host/fence.ts'
+import { until } from '../fleet/lib/live.ts'
+import { Cgroup, startFence } from './lib/fence.ts'
+
+const [DB, WEB, LATE] = ['d', 'e', 'f'].map(digit => digit.repeat(64))
+const ON = { id: 'c', name: 'core-03', ip: '192.0.2.3' }
+
+async function open(t, { hasRtc = true } = {}) {
+  const root = await mkdtemp(join(tmpdir(), 'orlop-fence-'))
+  for (const folder of ['proc', 'sys/class/rtc/rtc0']) await mkdir(`${root}/${folder}`, { recursive: true })
+  const put = (path, text) => writeFile(`${root}/new`, text).then(() => rename(`${root}/new`, root + path))
+  const setClocks = async (uptime: number, rtc = uptime) => {
+    if (hasRtc) await put('/sys/class/rtc/rtc0/since_epoch', `${1_800_000_000 + Math.floor(rtc)}\n`)
+    await put('/proc/uptime', `${uptime.toFixed(2)} 0.00\n`)
+  }
+  await setClocks(100)
+  const listed = [
+    { Id: DB, Labels: { 'orlop.generation': '0' } },
+    { Id: WEB, Labels: {} },
+  ]
+  const options = {
+    root,
+    minuteMs: 60_000,
+    docker: { isRunning: async () => true, listContainers: async () => listed },
+  }
+  const fence = await SystemFence.open('shop', options)
+  const [db, web] = await Promise.all([DB, WEB].map(id => new Cgroup(root, id).make()))
+  await fence.permit(await fence.now())
+  await fence.save({ on: ON })
+  await fence.list()
+  const script = startFence(root)
+  t.teardown(async () => {
+    if (script.kill()) await once(script, 'exit')
+    await rm(root, { recursive: true })
+  })
+  /** Returns when the script has had a whole look at these times. */
+  const at = async (uptime: number, rtc = uptime) => {
+    for (const seconds of [uptime, uptime + 0.01]) {
+      await setClocks(seconds, rtc)
+      await until(
+        async () => Number(await readIfThere(`${root}/run/apps/.fence/alive`)) === Math.round(100 * seconds),
+      )
+    }
+  }
+  return { root, options, fence, db, web, script, at, listed }
+}
+
+t.test(
+  'the containers of the home freeze 135 s after the last lease was asked for, and thaw with the next',
+  async t => {
+    const { fence, db, web, at } = await open(t)
+    await at(234)
+    t.strictSame([await db.isFrozen(), await fence.isPermitted()], [false, true])
+    const askedAt = await fence.now()
+    await at(235)
+    t.strictSame([await db.isFrozen(), await web.isFrozen(), await fence.isPermitted()], [true, false, false])
+    await at(368)
+    await fence.permit(askedAt)
+    await at(368.5)
+    t.equal(await db.isFrozen(), false)
+    await fence.permit({ uptime: 0, rtc: 0 })
+    t.equal(await fence.isPermitted(), true, 'an older answer takes nothing back')
+    await at(370)
+    t.equal(await db.isFrozen(), true, 'a late answer counts from its question')
+  },
+)
+
+t.test('either clock ends a permit', async t => {
+  for (const [name, uptime, rtc] of [
+    ['a pause that the uptime has missed', 101, 700],
+    ['a real-time clock that was set back', 236, -5_000],
+  ])
+    await t.test(name, async t => {
+      const { fence, db, at } = await open(t)
+      await at(uptime, rtc)
+      t.strictSame([await db.isFrozen(), await fence.isPermitted()], [true, false])
+    })
+  await t.test('a machine without a real-time clock', async t => {
+    const { db, at } = await open(t, { hasRtc: false })
+    await at(234)
+    t.equal(await db.isFrozen(), false)
+    await at(235)
+    t.equal(await db.isFrozen(), true)
+  })
+})
+
+t.test('without a permit, a container that starts or is thawed freezes', async t => {
+  const { root, fence, db, at } = await open(t)
+  await fence.close()
+  await fence.add(LATE)
+  const late = await new Cgroup(root, LATE, `docker/${LATE}`).make()
+  await at(101)
+  t.strictSame([await db.isFrozen(), await late.isFrozen()], [true, true])
+  await db.make(false)
+  await at(102)
+  t.equal(await db.isFrozen(), true)
+  await writeFile(`${root}/run/apps/.fence/shop.permit`, 'soon\n')
+  await at(103)
+  t.strictSame([await db.isFrozen(), await fence.isPermitted()], [true, false], 'nor is a damaged one any')
+  const order = { app: 'shop', writers: ['db'], pauseMs: 1_000 }
+  await t.rejects(
+    whilePaused(order, `${root}/run/docker.sock`, async () => {}),
+    /shop is frozen, because its home has no lease/,
+  )
+})
+
+t.test('a container that somebody else has paused is not thawed', async t => {
+  const { fence, db, at } = await open(t)
+  await db.make(true)
+  await at(300)
+  await fence.permit(await fence.now())
+  await at(301)
+  t.equal(await db.isFrozen(), true)
+})
+
+t.test('the next fence thaws what a killed one has frozen, and exits when no app is fenced', async t => {
+  const { root, options, fence, db, script, at } = await open(t)
+  await at(300)
+  script.kill('SIGKILL')
+  await once(script, 'exit')
+  await fence.remove()
+  t.strictSame(await once(startFence(root), 'exit'), [0, null])
+  t.strictSame([await db.isFrozen(), (await SystemFence.open('shop', options)).record], [false, undefined])
+})
+
+t.test('unfence thaws until the next answer', async t => {
+  const { root, fence, db, at } = await open(t)
+  t.capture(process.stderr, 'write')
+  await at(300)
+  t.strictSame(
+    [await appctl(['unfence', 'blog'], '', root), await appctl(['unfence', '../shop'], '', root)],
+    [1, 1],
+  )
+  t.equal(await appctl(['unfence', 'shop'], '', root), 0)
+  await at(9_000)
+  t.strictSame([await db.isFrozen(), await fence.isPermitted()], [false, true])
+  await fence.close()
+  await at(9_001)
+  t.equal(await db.isFrozen(), true, 'the answer is that it has failed over')
+})
+
+t.test('after a boot the record is there, and the permit is not', async t => {
+  const { root, options, script } = await open(t)
+  script.kill('SIGKILL')
+  await once(script, 'exit')
+  await rm(`${root}/run`, { recursive: true })
+  await mkdir(`${root}/run`)
+  const fence = await SystemFence.open('shop', options)
+  t.strictSame([fence.record, await fence.isPermitted()], [{ on: ON }, false])
+  const path = `${root}/var/lib/appd/failover/home.shop.json`
+  t.equal(await readFile(path, 'utf8'), '{"format":1,"on":{"id":"c","name":"core-03","ip":"192.0.2.3"}}')
+  await writeFile(path, '{"form')
+  t.strictSame((await SystemFence.open('shop', options)).record, {}, 'a damaged one still fences')
+})
