@@ -11,7 +11,7 @@ import { Cgroup, startFence } from './lib/fence.ts'
 import { Hooks } from './lib/hooks.ts'
 
 const WAIT_MS_MAX = 240_000
-const LONG = { timeout: 0 }
+const LONG = { timeout: 0, bail: true }
 
 t.setTimeout(0)
 const site = await BackupCluster.open(t, { minuteMs: 8_000 })
@@ -86,12 +86,16 @@ t.test('a deploy is followed by a point, so that a failover does not undo it', L
 
 t.test('a home that returns within the wait is thawed, and nothing moves', LONG, async t => {
   const db = await cgroupOn(2)
+  // These minutes are shorter than the start of appd on a busy host.
+  await fleetctl('backups shop --failover 1h')
   await cluster.killAppd(site.machine(2))
   await until(() => db.isFrozen(), WAIT_MS_MAX)
   await cluster.startAppd(site.machine(2), site.minuteMs)
   await until(async () => !(await db.isFrozen()), WAIT_MS_MAX)
-  await minutes(2)
-  t.match(await shop(), { home: { name: 'core-02' }, generation: undefined, failover: { state: 'ready' } })
+  await fleetctl('backups shop --failover 3m')
+  await minutes(4)
+  const { home, generation, failover } = await shop()
+  t.strictSame([home.name, generation, failover.state], ['core-02', undefined, 'ready'])
 })
 
 t.test(

@@ -25,7 +25,8 @@ on a terminal.
 fleetctl backups
 fleetctl backups --to s3:https://s3.example.com/shop --kit shop.kit   # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 fleetctl backups --to sftp:backup@nas.example.com:shop --ssh-key key --known-hosts hosts --kit shop.kit
-fleetctl backups shop --every 1h --skip cache`,
+fleetctl backups shop --every 1h --skip cache
+fleetctl backups shop --failover 5m   # on three machines; it loses the last writes, and so is off by default`,
     flags: [
       text('to', 'URL', 'the off-site place: s3:, sftp: or rest:; --to= ends the copies'),
       text('kit', 'FILE', 'write the password and the off-site place to FILE, for fleetctl recover FILE'),

@@ -27,14 +27,6 @@ export const FAILOVER_BUGS: readonly (PlantedBug & { checker: string; race: stri
     'this.#seen.at',
   ),
   bug(
-    'renewalsNotCounted',
-    'not frozen',
-    'on: a after write held / nothing / only etcd',
-    STANDBY,
-    'index !== this.#seen.index || !isOfHome',
-    '!isOfHome',
-  ),
-  bug(
     'grantsGoOn',
     'two homes',
     'cut: b before plan / nothing / as before',

@@ -78,7 +78,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
         lab,
         'shop',
         'the first test, and the log',
-        ({ test, log }) => test && log?.state === 'following',
+        ({ test, loss }) => test && loss?.isLogCurrent,
       )
       await untilReady('shop')
       t.match(await lab.shown('backups', 'shop'), /^0 .*\nfailover: after 3m, to core-03\n/s)

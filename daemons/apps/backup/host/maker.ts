@@ -75,11 +75,14 @@ export class Maker {
       for (const job of await this.#jobs.list()) {
         const record = await this.#claim(job).catch(() => undefined)
         if (record === undefined) continue
-        const everyMs = everyOf(policyOf(records.get('settings'), job.name), record, minuteMs)
+        const policy = policyOf(records.get('settings'), job.name)
+        const everyMs = everyOf(policy, record, minuteMs)
         if (everyMs === 0 || !['running', 'failed'].includes(job.head.phase)) continue
-        const isMending = this.#isAfterDamage(job.name, record) && record.failures === 0
+        // A failover waits for a point of the revision that runs, since an older one would undo the deploy.
+        const isAwaited = Boolean(policy.failoverMs) && record.last?.revision !== job.revision.number
+        const isUrgent = (isAwaited || this.#isAfterDamage(job.name, record)) && record.failures === 0
         const wasFrozen = this.#frozenInVain.has(job.name)
-        waits.set(job, isMending ? 0 : dueIn(record, everyMs, minuteMs, Date.now(), wasFrozen))
+        waits.set(job, isUrgent ? 0 : dueIn(record, everyMs, minuteMs, Date.now(), wasFrozen))
       }
       if (!waits.values().some(ms => ms <= 0)) return
       const joins = ([job, ms]: [Job, number]): boolean =>

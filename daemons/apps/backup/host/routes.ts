@@ -27,6 +27,7 @@ import { Refusal } from '../../api/refusal.ts'
 import { catalogueOf, pointIn } from './catalogue.ts'
 import type { Progress } from './context.ts'
 import { deleteDamaged, deletePoints } from './deletion.ts'
+import { requireFailover } from './failover-needs.ts'
 import { setOffsite, tryOffsite } from './offsite.ts'
 import { machineNamed, Planner } from './planner.ts'
 import { PointReader } from './reader.ts'
@@ -152,6 +153,7 @@ async function setPolicy({ context }: Engine, { app: name, ...changes }: PolicyB
     app: name === undefined ? undefined : { name, made: app?.head.made ?? [] },
     machineNamed: named,
   }
+  if (changePolicy({}, changes, scene).failoverMs) await requireFailover(context)
   await records.change(settings => {
     if (name === undefined) return { ...settings, all: changePolicy(settings.all, changes, scene) }
     const old = Object.hasOwn(settings.apps, name) ? settings.apps[name]! : {}

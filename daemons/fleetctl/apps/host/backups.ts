@@ -20,6 +20,8 @@ import {
   type PolicyBody,
 } from '#lib/apps/backup/shapes.ts'
 import { isOverdue } from '#lib/apps/backup/troubles.ts'
+import { failoverLines } from '#lib/apps/failover/status.ts'
+import type { AppsBody } from '#lib/apps/shapes.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { isThere } from '#lib/host/files.ts'
@@ -115,19 +117,35 @@ export async function readKit(path: string): Promise<Kit> {
 async function list(name: string | undefined, { flags, io }: Context, appd: Appd): Promise<number> {
   const body = await appd.json<BackupsBody>('GET', BACKUPS_PATH)
   const machines = await appd.lines<MachineRow[]>(`${BACKUPS_PATH}/machines`, {})
+  const { apps } = await appd.json<AppsBody>('GET', '/v1/apps')
   const now = Date.now()
+  const withFailover = (row: BackupRow) => ({
+    ...row,
+    failover: apps.find(app => app.name === row.name)?.failover,
+  })
   if (name === undefined) {
-    io.out(flags.on('json') ? jsonText({ ...body, machines }) : linesText(backupsLines(body, machines, now)))
+    const rows = body.apps.map(withFailover)
+    const states = rows.flatMap(row =>
+      row.failover ? `${row.name}: ${failoverLines(row.failover, now)[0]}` : [],
+    )
+    io.out(
+      flags.on('json')
+        ? jsonText({ ...body, apps: rows, machines })
+        : linesText([...backupsLines(body, machines, now), ...states]),
+    )
     return [...body.apps, ...(body.cluster ? [body.cluster] : [])].some(row => isOverdue(row, now)) ? 1 : 0
   }
   const points = await pointsOf(name, appd)
   const known = body.apps.find(row => row.name === name)
   if (known === undefined && points.points.length === 0) throw unknownApp(name, body)
-  const row = known ?? { name, everyMs: 0, problems: {}, notes: [] }
+  const row = withFailover(known ?? { name, everyMs: 0, problems: {}, notes: [] })
   io.out(
     flags.on('json')
       ? jsonText({ ...row, ...points, notes: [...row.notes, ...points.notes] })
-      : linesText(pointsLines(row, points, machines, now)),
+      : linesText([
+          ...pointsLines(row, points, machines, now),
+          ...(row.failover ? failoverLines(row.failover, now) : []),
+        ]),
   )
   return isOverdue(row, now) ? 1 : 0
 }
