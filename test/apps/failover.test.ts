@@ -1,12 +1,11 @@
 // Failover with the real fleetctl, appd, fleet, etcd, restic and fence. Docker, systemd and the cgroups are fakes.
 
-import { readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
 import t from 'tap'
 import { isThere } from '#lib/host/files.ts'
 import { until } from '../fleet/lib/live.ts'
 import { after, volume } from '../lib/apps/revisions.ts'
 import { BackupCluster } from './lib/backup-cluster.ts'
-import { setFree } from './lib/backups.ts'
 import { Cgroup, startFence } from './lib/fence.ts'
 import { Hooks } from './lib/hooks.ts'
 
@@ -99,20 +98,35 @@ t.test('a home that returns within the wait is thawed, and nothing moves', LONG,
 })
 
 t.test(
-  'without room on the backup machine nothing fails over, and one alert has the reason and the command',
+  'without memory on the backup machine nothing fails over, and one alert has the reason and the command',
   LONG,
   async t => {
-    await setFree(site.machine(3).root, 0)
+    const [{ root }, { Id, State }] = [site.machine(2), databaseOn(2)]
+    await mkdir(`${root}/proc/${State.Pid}`)
+    await writeFile(`${root}/proc/${State.Pid}/cgroup`, `0::/containers.slice/docker-${Id}.scope\n`)
+    await writeFile(
+      `${root}/sys/fs/cgroup/containers.slice/docker-${Id}.scope/memory.stat`,
+      'anon 3000000000\nfile 9000000000\nshmem 1000000000\n',
+    )
+    await writeFile(
+      `${site.machine(3).root}/proc/meminfo`,
+      'MemTotal: 8000000 kB\nMemAvailable: 2000000 kB\n',
+    )
+    await untilShop(({ failover }) => failover.state === 'suspended')
+    t.match(
+      await fleetctl('backups'),
+      'shop: failover: suspended, because it needs 4.0 GB of memory, and core-03 has 2.0 GB free',
+    )
     await site.lose(2)
     await until(() => messages().length > 0, WAIT_MS_MAX)
     await minutes(3)
     t.match(messages(), [
-      /^shop: db is down\. It does not fail over, because .*core-03.*\. Its last backup is of .*: fleetctl restore shop$/,
+      /^shop: db is down\. It does not fail over, because it needs 4.0 GB of memory, and core-03 has 2.0 GB free\. Its last backup is of .*: fleetctl restore shop$/,
     ])
     t.strictSame([messages().length, (await shop()).generation], [1, undefined])
     t.match(await fleetctl('backups shop --failover 4m'), /^1.*--failover needs 3 machines, and 2 are up/s)
     await site.bringBack(2)
-    await setFree(site.machine(3).root, undefined)
+    await rm(`${site.machine(3).root}/proc/meminfo`)
     await untilShop(isReady)
     await until(() => messages().includes('Resolved: shop: db is down'), WAIT_MS_MAX)
   },

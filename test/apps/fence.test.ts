@@ -1,4 +1,4 @@
-// The fence's script, with the files that appd writes for it.
+// The fence's script, the files that appd writes for it, and the start of a container behind it.
 
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
@@ -6,11 +6,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { readIfThere } from '#lib/host/files.ts'
+import { ApiServer } from '../../daemons/apps/api/host/server.ts'
 import { whilePaused } from '../../daemons/apps/backup/worker/host/pause.ts'
 import { main as appctl } from '../../daemons/apps/ctl/main.ts'
 import { SystemFence } from '../../daemons/apps/failover/host/fence.ts'
+import { openFailover } from '../../daemons/apps/failover/host/parts.ts'
 import { until } from '../fleet/lib/live.ts'
+import { revisionOf, volume } from '../lib/apps/revisions.ts'
 import { Cgroup, startFence } from './lib/fence.ts'
+import { openMachine } from './units-machine.ts'
 
 const [DB, WEB, LATE] = ['d', 'e', 'f'].map(digit => digit.repeat(64))
 const ON = { id: 'c', name: 'core-03', ip: '192.0.2.3' }
@@ -162,3 +166,78 @@ t.test('after a boot the record is there, and the permit is not', async t => {
   await writeFile(path, '{"form')
   t.strictSame((await SystemFence.open('shop', options)).record, {}, 'a damaged one still fences')
 })
+
+t.test(
+  'after a boot without etcd, a container on the home waits until the backup machine grants a lease',
+  async t => {
+    const ending = new AbortController()
+    t.teardown(() => ending.abort())
+    const failovers = {}
+    const m = await openMachine(t, { failover: { admit: (...words) => failovers.home.admit(...words) } })
+    const [backup, away] = [t.testdir(), () => new Promise(() => {})]
+    const folder = '/var/lib/appd/failover'
+    for (const path of [m.root + folder, backup + folder, `${m.root}/proc`, `${m.root}/run/apps/.fence`])
+      await mkdir(path, { recursive: true })
+    await writeFile(`${m.root}/proc/uptime`, '100.00 0.00\n')
+    await writeFile(`${m.root}/run/apps/.fence/alive`, '10000\n')
+    await writeFile(`${m.root}${folder}/home.shop.json`, JSON.stringify({ format: 1, on: ON }))
+    const contextOf = (root: string, id: string) => ({
+      ...{
+        root,
+        machine: { id, name: id },
+        docker: m.docker,
+        minuteMs: 600,
+        signal: ending.signal,
+        log() {},
+      },
+      keys: { get: away },
+      store: { apps() {}, read: away, onChange: () => () => {} },
+      records: { get() {}, onChange() {} },
+      addressOf: () => ({ socketPath: `${m.root}/backup.sock` }),
+    })
+    let [asked, routes] = [0, []]
+    const answer = (...given) =>
+      routes
+        .at(-1)
+        .answer(...given)
+        .finally(() => asked++)
+    const server = new ApiServer([{ method: 'POST', path: '/v1/failover/*/lease', answer }], () => {})
+    const becomes = async (id: string, refused: string) => {
+      await writeFile(`${backup}${folder}/refused.shop.json`, refused)
+      routes = (await openFailover(contextOf(backup, id))).routes
+      const before = asked
+      await until(() => asked > before + 2)
+    }
+    routes = (await openFailover(contextOf(backup, 'x'))).routes
+    await server.listen({ path: `${m.root}/backup.sock` })
+    t.teardown(() => server.close(0))
+    failovers.home = await openFailover(contextOf(m.root, 'a'))
+    m.deploy([revisionOf({ db: { volumes: [volume('db', '/data')] }, web: {} })], {
+      made: ['volume shop_db'],
+      transferredIn: 5,
+    })
+    const creation = m.create('shop.db.r1@1')
+    await m.create('shop.web.r1@1')
+    for (const [id, refused, name] of [
+      ['x', '{"format":1,"homes":{}}', 'another machine at its address'],
+      ['c', '{"format":1,"homes":{"a":7}}', 'a backup machine that has taken over'],
+      ['c', '{"format":1,"ho', 'one that cannot tell'],
+    ]) {
+      await becomes(id, refused)
+      t.strictSame([...m.fake.containers.keys()], ['shop.web.r1.1'], name)
+    }
+    t.match(m.lines, [
+      /^waiting for a lease, since shop may have failed over\. If it has not, sudo appctl unfence shop/,
+    ])
+    await becomes('c', '{"format":1,"homes":{"b":7}}')
+    await creation
+    const { Id, request } = m.fake.containers.get('shop.db.r1.1')
+    t.strictSame(
+      [
+        await readFile(`${m.root}/run/apps/.fence/shop.containers`, 'utf8'),
+        request.Labels['orlop.generation'],
+      ],
+      [`${Id}\n`, '5'],
+    )
+  },
+)

@@ -10,11 +10,11 @@ import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import { Docker } from '../../daemons/apps/docker/host/docker.ts'
 import { Images } from '../../daemons/apps/docker/host/images.ts'
-import { Units } from '../../daemons/apps/units/host/units.ts'
+import { Units, type UnitsOptions } from '../../daemons/apps/units/host/units.ts'
 import { FakeDocker } from './lib/docker.ts'
 
 /** `openMachine` returns a machine whose sleeps take no time. `onSleep` plays the world meanwhile. */
-export async function openMachine(t: Test) {
+export async function openMachine(t: Test, more: Partial<UnitsOptions> = {}) {
   const root = mkdtempSync(`${tmpdir()}/units-`)
   const fake = await FakeDocker.open(root)
   t.teardown(() => fake.close().then(() => rmSync(root, { recursive: true })))
@@ -37,6 +37,7 @@ export async function openMachine(t: Test) {
     },
   }
   const units = new Units({
+    ...more,
     root,
     docker,
     clock,

@@ -150,3 +150,37 @@ t.test('etcd, STATE, updates and the lock', async t => {
     'warn | updates have failed for over two days on core-0, core-1 | stable.json expired | fleetctl ssh 00000000 update_engine_client -status | urgent',
   ])
 })
+
+t.test(
+  'an app that fails over has no alert of its own meanwhile, and one that cannot has one with the reason',
+  async t => {
+    const linesWith = (failover, isUp) => {
+      const seen = clusterOf()
+      if (!isUp) lose(seen, 2)
+      const home = { id: idOf(2), name: 'core-2', isUp }
+      const down = {
+        services: [short('db', 'waiting', 'waits for core-2, which has its data', { machine: undefined })],
+      }
+      const app = appOf('reader', { home, failover: { waitMs: 300_000, ...failover }, ...(!isUp && down) })
+      const row = { name: 'reader', home, last: { at: NOW - 600_000 }, problems: {} }
+      seen.apps = { apps: [app], unreadable: [], backups: { apps: [row] } }
+      return linesOf(seen).filter(line => / \| reader/.test(line))
+    }
+    const [ready, suspended] = [
+      { state: 'ready', to: 'core-1' },
+      { state: 'suspended', why: 'its newest point is overdue' },
+    ]
+    t.strictSame([linesWith(ready, true), linesWith({ state: 'resting', why: '' }, true)], [[], []])
+    t.match(
+      linesWith(ready, false).join(),
+      /^bad \| reader: db is down \| .*It fails over to core-1 \| effect$/,
+    )
+    t.strictSame(linesWith(suspended, true), [
+      'warn | reader would not fail over | its newest point is overdue | fleetctl backups reader',
+    ])
+    t.strictSame(linesWith(suspended, false), [
+      'bad | reader: db is down | It does not fail over, because its newest point is overdue. Its last backup is of 14:15 | fleetctl restore reader',
+      'warn | reader would not fail over | its newest point is overdue | fleetctl backups reader | effect',
+    ])
+  },
+)

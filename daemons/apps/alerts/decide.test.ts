@@ -18,7 +18,12 @@ function play(minutes, troublesAt, more = {}) {
   const lines = []
   for (let minute = 0; minute < minutes; minute += 0.5) {
     const [now, isMuted] = [1e12 + minute * MINUTE_MS, isMutedAt(minute)]
-    const found = { troubles: troublesAt(minute), unseen: unseenAt(minute), hooks: hooksAt(minute) }
+    const found = {
+      troubles: troublesAt(minute),
+      unseen: unseenAt(minute),
+      hooks: hooksAt(minute),
+      events: more.eventsAt?.(minute),
+    }
     const state = afterLook(decodeState(text), { ...found, minutes: 0.5, now, minuteMs: MINUTE_MS, isMuted })
     for (const [id, outbox] of Object.entries(state.outboxes)) {
       if (!isDue(outbox, isMuted)) continue
@@ -218,4 +223,12 @@ t.test('nothing is lost over holders that die and URLs that fail', async t => {
   }
   t.strictSame(lost, [])
   t.ok(repeats > 0, 'holders have died after a delivery')
+})
+
+t.test('an event is told once, and is neither resolved nor repeated', async t => {
+  const eventsAt = minute => [...during(2, 1500, warn('x'))(minute), ...during(20, 21, warn('y'))(minute)]
+  t.strictSame(
+    play(1600, () => [], { eventsAt }),
+    ['3 opened x', '21 opened y'],
+  )
 })

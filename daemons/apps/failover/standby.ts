@@ -44,7 +44,7 @@ export interface StandbyOptions extends Shared {
   facts(
     app: AppState,
     isLate: boolean,
-  ): Promise<Pick<Scene, 'waitMs' | 'isRestarting' | 'isStopped' | 'backup' | 'now'>>
+  ): Promise<Pick<Scene, 'waitMs' | 'isRestarting' | 'isStopped' | 'freeBytes' | 'backup' | 'now'>>
   trial(app: AppState, lease: HomeLease): Promise<Trial>
   report(readiness: Readiness): Promise<void>
 }

@@ -9,6 +9,7 @@ import type { World } from './world.ts'
 const PERMIT_MS = (LEASE_MINUTES + GRACE_MINUTES) * MINUTE
 const SOUND = { everyMs: 1, overdueAt: Number.POSITIVE_INFINITY, problems: {} }
 
+/** `Machine` keeps its disk through a power cut, and its memory through a kill of appd. */
 export class Machine {
   readonly id: string
   readonly name: string
@@ -160,6 +161,7 @@ export class Machine {
         waitMs: known.waitMs,
         isRestarting: world.isLocked,
         isStopped: false,
+        freeBytes: undefined,
         backup: { ...SOUND, on: { id: known.on }, last: { generation: head.generation ?? 0, revision: 1 } },
         now: world.calendar,
       }),

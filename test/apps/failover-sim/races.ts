@@ -57,6 +57,7 @@ export async function allRaces(): Promise<string[]> {
     )
 }
 
+/** `playRace` lets the fault last beyond the wait, and returns the first violation. */
 export async function playRace(race: string): Promise<Violation | undefined> {
   const [at, blow, network] = race.split(' / ')
   const world = new World(1, { size: 5 })

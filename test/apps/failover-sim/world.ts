@@ -11,6 +11,7 @@ const CALENDAR_RATE = 1_000
 const EVENTS_PER_MINUTE_MAX = 20_000
 const TRACE_LINES = 60
 
+/** `Violation` names the rule that was broken, and has the last lines of the run. */
 export class Violation extends Error {
   readonly checker: string
 
@@ -20,6 +21,7 @@ export class Violation extends Error {
   }
 }
 
+/** `World` begins with the app on `a`, its backup machine `b`, and failover set. */
 export class World {
   readonly time = new Time()
   readonly random: () => number

@@ -8,6 +8,7 @@ import { APPS_LOSSES } from '../../planted/losses-apps.ts'
 import { BACKUP_LOSSES } from '../../planted/losses-backup.ts'
 import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
+import { FAILOVER_LOSSES } from '../../planted/losses-failover.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
 import { PLANS_LOSSES } from '../../planted/losses-plans.ts'
 import { RESTART_LOSSES } from '../../planted/losses-restart.ts'
@@ -39,6 +40,7 @@ export const LOSSES: readonly Mistake[] = [
   ...ETCD_LOSSES,
   ...GUARDS_LOSSES,
   ...RESTART_LOSSES,
+  ...FAILOVER_LOSSES,
 ]
 
 /** `MISTAKES` holds the bugs that ordinary test files must find. */

@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import type { Test } from 'tap'
 import { tryTool } from '#lib/host/run.ts'
 import { silent } from '#lib/progress.ts'
@@ -13,6 +14,7 @@ import type { Lab } from '../apps/lab.ts'
 import { REGISTRY } from '../apps/registry.ts'
 import { WORDPRESS_IMAGES } from '../apps/wordpress-images.ts'
 import { ROOT } from '../lib/image.ts'
+import type { KeptCluster } from '../lib/kept.ts'
 import { PASSWORD, Writer } from './rows.ts'
 
 export const MARIADB_SERVICE = {
@@ -34,7 +36,12 @@ commit; select 'row ${id}';\n`,
 }
 
 /** `serveMariadb` gives machines a registry with its image. */
-export async function serveMariadb(t: Test, lab: Lab, { tools, cache }, machines: string[]): Promise<void> {
+export async function serveMariadb(
+  t: Test,
+  lab: Lab,
+  { tools, cache }: KeptCluster['laboratory'],
+  machines: string[],
+): Promise<void> {
   const images = WORDPRESS_IMAGES.filter(({ repository }) => repository === 'library/mariadb')
   const server = registryServer(
     await applicationRegistry(tools, { root: ROOT, cache, progress: silent }, undefined, images),
@@ -50,7 +57,7 @@ export async function serveMariadb(t: Test, lab: Lab, { tools, cache }, machines
       '-o',
       'ControlPath=none',
       '-R',
-      `${REGISTRY}:127.0.0.1:${server.address().port}`,
+      `${REGISTRY}:127.0.0.1:${(server.address() as AddressInfo).port}`,
     )
     await lab.orlop.until('the registry', async () =>
       (await lab.script(machine, `curl -si ${REGISTRY}/v2/`)).includes(' 200 '),

@@ -173,7 +173,7 @@ export async function readFacts(root: string): Promise<MachineFacts> {
   const [version, memory, disk, update, fellBack, rebootStrategy, restart, failing, stateFault] =
     await Promise.all([
       readVersion(root),
-      containersMemoryLeft(root).then(left => read('/proc/meminfo', text => memoryOf(text, left))),
+      readMemory(root),
       fullestDisk(root),
       read(UPDATE_STATUS, text => {
         const { operation = 'IDLE', newVersion = '', progress = 0, reason = '', hasFailed } = JSON.parse(text)
@@ -232,6 +232,12 @@ async function strategyOf(root: string): Promise<string | undefined> {
 }
 
 /** Memory that containers may not take counts as used, or a machine would not look full when they run out. */
+/** `readMemory` counts as used what containers cannot get. It returns undefined if that cannot be read. */
+export async function readMemory(root: string): Promise<MachineFacts['memory']> {
+  const meminfo = await readFile(`${root}/proc/meminfo`, 'utf8').catch(() => '')
+  return memoryOf(meminfo, await containersMemoryLeft(root))
+}
+
 function memoryOf(meminfo: string, containersLeft: number): MachineFacts['memory'] {
   const [totalBytes = 0, available = 0] = ['MemTotal', 'MemAvailable'].map(
     name => 1024 * Number(new RegExp(`^${name}: +(\\d+) kB`, 'm').exec(meminfo)?.[1]),

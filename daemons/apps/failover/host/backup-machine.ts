@@ -7,7 +7,7 @@ import { type AppState, namesOf, stateOf } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { readIfThere } from '#lib/host/files.ts'
-import { machineListing } from '../../api/host/machine.ts'
+import { machineListing, readMemory } from '../../api/host/machine.ts'
 import type { Shared } from '../ports.ts'
 import { type Refusals, Standby } from '../standby.ts'
 import type { FailoverContext } from './context.ts'
@@ -55,11 +55,12 @@ async function factsOf(context: FailoverContext, app: AppState, isLate: boolean)
   )
   const isRestarting =
     isLate && (isAbsent(homeId) || (await machineListing(context)).lockHolders.includes(homeId))
-  const now = Date.now()
+  const [memory, now] = [await readMemory(context.root), Date.now()]
   return {
     waitMs: policyOf(records.get('settings'), app.name).failoverMs ?? 0,
     isRestarting,
     isStopped: units.some(unit => stateOf(view, unit) === 'stopped'),
+    freeBytes: memory && memory.totalBytes - memory.usedBytes,
     backup: backupsOf(records, [app], minuteMs, now).apps.find(({ name }) => name === app.name),
     now,
   }

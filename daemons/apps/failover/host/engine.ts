@@ -66,7 +66,7 @@ export class Failovers {
         this.#homes.delete(app)
       }
     }
-    for (const app of this.#keys.apps()) await this.#standbyOf(app)
+    await Promise.all(this.#keys.apps().map(app => this.#standbyOf(app)))
   }
 
   #openHome(app: string): void {

@@ -1,8 +1,6 @@
-import { sizeText } from '#lib/apps/backup/points.ts'
 import type { HomeLease } from '#lib/apps/failover/lease.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
-import { readFacts } from '../../api/host/machine.ts'
 import type { Context } from '../../backup/host/context.ts'
 import { olderThanFailover } from '../../backup/host/failover-needs.ts'
 import { Places } from '../../backup/host/places.ts'
@@ -12,16 +10,10 @@ import type { Trial } from '../standby.ts'
 
 /** `tryFailover` plans the restore of an app on this machine, and gets its images. @throws UserError */
 export async function tryFailover(context: Context, app: AppState, lease: HomeLease): Promise<Trial> {
-  const { root, machine, records, images } = context
+  const { machine, records, images } = context
   const unable = (why: string): Trial => ({ kind: 'unable', why })
   const [older] = await olderThanFailover(context)
   if (older !== undefined) return unable(`${older} runs a release without failover`)
-
-  // A database that does not fit would take this machine's own apps down with it.
-  const [{ memory }, needed] = [await readFacts(root), lease.memoryBytes ?? 0]
-  const free = memory === undefined ? needed : memory.totalBytes - memory.usedBytes
-  if (free < needed)
-    return unable(`it needs ${sizeText(needed)} of memory, and ${machine.name} has ${sizeText(free)} free`)
 
   // A sent image is in the point.
   for (const { image, isAtHome } of app.revisions.get(app.head.good)?.services ?? [])

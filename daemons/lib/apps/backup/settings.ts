@@ -30,7 +30,7 @@ export interface Policy {
   /** The `keyOf` of data that is left out. */
   skip?: string[]
   pauseMs?: number
-  /** The least time between two copies off-site. Absent, each point is sent. */
+  /** Only the last timed point of each such interval goes off-site. Absent, each point is sent. */
   offsiteEveryMs?: number
   /** How long the home must be gone before the backup machine takes over. 0 turns that off. */
   failoverMs?: number

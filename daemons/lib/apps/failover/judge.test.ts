@@ -73,6 +73,10 @@ t.test('on any doubt it refuses, and says why', async t => {
     [{ backup: { on: A } }, 'its backup machine is changing'],
     [{ head: { good: 8 } }, 'no point has been made of revision 8 yet'],
     [{ backup: { overdueAt: NOW - 6 * MINUTE } }, 'its newest point is overdue'],
+    [
+      { lease: { memoryBytes: 4e9 }, freeBytes: 2e9 },
+      'it needs 4.0 GB of memory, and core-03 has 2.0 GB free',
+    ],
     [{ backup: { problems: { damage: {} } } }, 'its backups were damaged'],
     [{ backup: { test: { hasFailed: true } } }, 'its last restore test has failed'],
   ])

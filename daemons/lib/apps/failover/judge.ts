@@ -1,5 +1,6 @@
 // Whether an app fails over: docs/protocols/apps-failover.md, "Taking over". In doubt it does not.
 
+import { sizeText } from '../backup/points.ts'
 import type { BackupRow } from '../backup/shapes.ts'
 import type { Head } from '../head.ts'
 import { type HomeLease, LEASE_MINUTES, WAIT_MINUTES_MIN } from './lease.ts'
@@ -23,6 +24,8 @@ export interface Scene {
   isRestarting: boolean
   /** A person has stopped a service on the home. */
   isStopped: boolean
+  /** The memory that is free on this machine; undefined if that is not known. */
+  freeBytes: number | undefined
   backup: Pick<BackupRow, 'everyMs' | 'on' | 'last' | 'overdueAt' | 'test' | 'problems'> | undefined
   /** By the calendar. */
   now: number
@@ -36,7 +39,7 @@ export type Verdict = { kind: 'refuse'; why: string } | { kind: 'wait' } | { kin
 /** `judge` decides for the machine that the lease names. */
 export function judge(scene: Scene): Verdict {
   const { lease, waitMs, silentMs, quorumMs, isRestarting, minuteMs } = scene
-  const why = whyNotFenced(scene) ?? whyNotNow(scene) ?? whyNoPoint(scene)
+  const why = whyNotFenced(scene) ?? whyNotNow(scene) ?? whyNoPoint(scene) ?? whyNoMemory(scene)
   if (why !== undefined) return { kind: 'refuse', why }
   const planned = isRestarting || lease.isDrained ? PLANNED_MINUTES : 0
   const minutes = LEASE_MINUTES + Math.max(waitMs / 60_000, WAIT_MINUTES_MIN, planned)
@@ -84,4 +87,10 @@ function whyNoPoint({ head, lease, backup, silentMs, now }: Scene): string | und
   if (now - silentMs >= overdueAt) return 'its newest point is overdue'
   if (problems?.damage !== undefined) return 'its backups were damaged'
   return test?.hasFailed ? 'its last restore test has failed' : undefined
+}
+
+/** A database that does not fit would take the backup machine's own apps down with it. */
+function whyNoMemory({ lease: { memoryBytes = 0, on }, freeBytes = memoryBytes }: Scene): string | undefined {
+  if (freeBytes >= memoryBytes) return undefined
+  return `it needs ${sizeText(memoryBytes)} of memory, and ${on?.name} has ${sizeText(freeBytes)} free`
 }

@@ -73,3 +73,22 @@ t.test('a rollback without the home still replaces a serving instance before it 
   scene.app.head = headForRollback(scene.app, undefined, scene.view)
   t.equal(scene.settle(), '+web.r1@1 -web.r2@1 running')
 })
+
+t.test(
+  'a home that returns during a failover makes no point, after which its data could be deleted',
+  async t => {
+    for (const [failover, step] of [
+      [undefined, 'save'],
+      [{ generation: 0 }, 'save'],
+      [{ generation: 1 }, 'swap'],
+    ]) {
+      const scene = homeless()
+      restore(scene, 'save')
+      scene.app.head = { ...scene.app.head, failover }
+      scene.view.machines.set('m', OLD)
+      scene.result = 'running'
+      scene.settle()
+      t.equal(scene.app.head.transfer.step, step)
+    }
+  },
+)
