@@ -34,6 +34,20 @@ t.test('an app with data shows its last backup and test', async t => {
   t.equal(shown({ everyMs: 0, last: ago(9) })[1], 'good: Backup 9 min ago, now off · not tested yet')
 })
 
+t.test('it shows what a restore would lose, and a log that is behind', async t => {
+  const [last, loss] = [ago(4), { pointAt: ago(4).at }]
+  t.equal(shown({ last, loss })[1], 'good: Backup 4 min ago · a restore would lose 4 min · not tested yet')
+  t.equal(
+    shown({ last, loss: { ...loss, isLogCurrent: true } })[1],
+    'good: Backup 4 min ago · a restore would lose under 3 s of PostgreSQL, and 4 min of other data · not tested yet',
+  )
+  const problems = { log: { since: ago(3).at, why: 'appd on core-03 does not answer' } }
+  t.strictSame(shown({ last, loss: { ...loss, logAt: ago(3).at }, problems }).slice(0, 2), [
+    "PostgreSQL's log of reader is behind",
+    'warn: Backup 4 min ago · a restore would lose 3 min of PostgreSQL, and 4 min of other data · not tested yet',
+  ])
+})
+
 t.test('a move, a restore and a rollback are called so', async t => {
   const moves = [
     { phase: 'preparing', transfer: 'move' },

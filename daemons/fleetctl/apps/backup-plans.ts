@@ -11,6 +11,9 @@ type Points = PointsBody['points']
 
 export const STAYS_OFFSITE = 'note: the off-site place is append-only, so its copies stay until you prune it'
 
+const FOLLOWS =
+  "PostgreSQL's log is sent to the backup machine, and a restore replays it. To undo a mistake, name a point: fleetctl restore APP POINT"
+
 /** `policyPlan` also refuses the values that need no cluster to be judged. @throws UserError */
 export function policyPlan(name: string | undefined, changes: PolicyChanges, points: Points = []): string[] {
   const { on, skip = [], ...plain } = changes
@@ -31,6 +34,7 @@ export function policyPlan(name: string | undefined, changes: PolicyChanges, poi
     ...(keep ? [`Points that this does not keep are deleted within a day, also off-site${share}.`] : []),
     ...(changes.every === 'off' ? ['No more points are made by the clock, or before a deploy.'] : []),
     ...(skip.some(word => word !== '') ? ['Skipped data is in no further point.'] : []),
+    ...(changes.follow === 'on' ? [FOLLOWS] : []),
     ...(on ? [`The points move to ${on}.`] : []),
     ...(failoverMs ? failoverPlan(changes) : []),
   ]

@@ -1,5 +1,6 @@
 // All that the commands for backups print.
 
+import { lossText, shortLossText } from '#lib/apps/backup/loss.ts'
 import { sizeText, timeText } from '#lib/apps/backup/points.ts'
 import { protectionLines } from '#lib/apps/backup/protection.ts'
 import type { BackupRow, BackupsBody, MachineRow, PointsBody, RestoreTest } from '#lib/apps/backup/shapes.ts'
@@ -21,16 +22,28 @@ const DIRECT =
 /** `backupsLines` lists the backups of all apps, with their troubles and what is still unset. */
 export function backupsLines(body: BackupsBody, machines: readonly MachineRow[], now: number): string[] {
   const { apps, cluster, offsite, protection, isTrial } = body
+  // Without a log, the age of the last point says it.
+  const hasLoss = apps.some(({ loss }) => loss?.isFollowed)
   const cells = (row: BackupRow): string[] => [
     row.name,
     row.home?.name ?? '-',
     `${agoText(row.last?.at, now)}${row.everyMs === 0 && row.last ? ', off' : ''}`,
+    ...(hasLoss ? [row.loss ? shortLossText(row.loss, now) : '-'] : []),
     row.on?.name ?? '-',
     agoText(row.offsite?.at, now),
     row.bytes === undefined ? '-' : sizeText(row.bytes),
     row.test === undefined ? '-' : `${agoText(row.test.at, now)}, ${testText(row.test)}`,
   ]
-  const header = ['APP', 'HOME', 'LAST', 'ON', 'OFF-SITE', 'SIZE', 'TESTED']
+  const header = [
+    'APP',
+    'HOME',
+    'LAST',
+    ...(hasLoss ? ['WOULD LOSE'] : []),
+    'ON',
+    'OFF-SITE',
+    'SIZE',
+    'TESTED',
+  ]
   const lacking = machines
     .filter(({ state }) => state === 'lacking' || state === 'older')
     .map(({ name }) => name)
@@ -78,6 +91,7 @@ export function pointsLines(
   const settings = [
     row.everyMs === 0 ? 'no timed points' : `every ${intervalText(row.everyMs)}`,
     ...(row.offsiteEveryMs ? [`off-site every ${intervalText(row.offsiteEveryMs)}`] : []),
+    ...(row.loss?.isFollowed ? ['follow on'] : []),
     `keep ${policy.keep}`,
     ...(policy.on ? [`on ${policy.on}`] : []),
   ]
@@ -88,8 +102,11 @@ export function pointsLines(
       : columns([['POINT', 'TIME', 'REVISION', 'SIZE', 'PLACES', 'MADE'], ...cells])),
     `settings: ${settings.join(', ')}`,
     ...(row.offsite && row.everyMs > 0 ? [`upload: ${uploadText(row)}`] : []),
+    ...(row.loss ? [`a restore would lose: ${lossText(row.loss, now)}`] : []),
     ...(row.test
-      ? [`tested: point ${row.test.point}, ${agoText(row.test.at, now)}, ${testText(row.test)}`]
+      ? [
+          `tested: point ${row.test.point}${row.test.logAt ? " with PostgreSQL's log" : ''}, ${agoText(row.test.at, now)}, ${testText(row.test)}`,
+        ]
       : []),
     ...[
       ...notes,

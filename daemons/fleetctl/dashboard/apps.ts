@@ -2,6 +2,7 @@
 
 import { portName, portWay } from '#lib/apps/access/published.ts'
 import { whoText } from '#lib/apps/access/reach.ts'
+import { lossText } from '#lib/apps/backup/loss.ts'
 import type { BackupRow } from '#lib/apps/backup/shapes.ts'
 import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
@@ -102,7 +103,7 @@ function serviceRow(app: AppBody, service: ServiceBody): ServiceRow {
 }
 
 /** `backupText` tells of an app's last backup and last test at the time `now`. */
-export function backupText({ everyMs, last, offsite, test }: BackupRow, now: number): string {
+export function backupText({ everyMs, last, offsite, test, loss }: BackupRow, now: number): string {
   const made = last === undefined ? 'No backup yet' : `Backup ${agoText(now - last.at)}`
   const verdicts = Object.entries(test?.services ?? {})
   const unproved = verdicts.filter(([, verdict]) => verdict !== 'passed').map(([name]) => name)
@@ -111,6 +112,7 @@ export function backupText({ everyMs, last, offsite, test }: BackupRow, now: num
   if (last === undefined) return everyMs === 0 ? 'Backups are off' : made
   return [
     everyMs === 0 ? `${made}, now off` : made,
+    loss && `a restore would lose ${lossText(loss, now)}`,
     offsite && `off-site ${agoText(now - offsite.at)}`,
     test === undefined ? 'not tested yet' : `restore tested ${agoText(now - test.at)}: ${result}`,
   ]

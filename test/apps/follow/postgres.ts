@@ -20,7 +20,7 @@ const WAIT_MS_MAX = 120_000
 export async function programsOf(major: number): Promise<string | undefined> {
   const debian = `/usr/lib/postgresql/${major}/bin`
   if (await isThere(`${debian}/pg_amcheck`)) return debian
-  const path = await fromConda(`postgresql=${major}`, 'pg_amcheck')
+  const path = await fromConda(`postgresql=${major}`, 'postgres')
   return path && dirname(path)
 }
 

@@ -1,9 +1,9 @@
 // The home's part in following PostgreSQL's log: docs/protocols/apps-follow.md.
 
 import {
+  CURRENT_MS_MAX,
   type FollowedDatabase,
   isServed,
-  LAG_MINUTES_MAX,
   needsPoint,
   placeText,
   type Rest,
@@ -26,8 +26,6 @@ import { reasonOf } from './work.ts'
 /** Each costs a connection, and five reads a second. */
 const DATABASES_MAX = 16
 const SEARCH_MINUTES = 1
-
-type Logged = HomeRecord & { log?: FollowedDatabase[] }
 
 interface Followed {
   /** The followers end when this changes. */
@@ -165,18 +163,24 @@ export class Following {
       if ((waits.get(place)?.since ?? 0) <= (record?.last?.at ?? 0)) waits.delete(place)
       return waits.has(place) ? { place, state: 'waiting', ...waits.get(place) } : { place, state: 'stopped' }
     }
-    const isLate = Date.now() - state.time > LAG_MINUTES_MAX * this.#context.minuteMs
     if (!state.isReceived || !isServed(state.stream, record ?? {})) {
       const wait = waits.getOrInsert(place, { since: Date.now() })
-      const isStuck =
-        state.problem !== undefined && Date.now() - wait.since > LAG_MINUTES_MAX * this.#context.minuteMs
-      return isStuck
-        ? { place, state: 'behind', since: wait.since, why: state.problem! }
-        : { place, state: 'waiting', ...wait }
+      if (state.problem === undefined) return { place, state: 'waiting', ...wait }
+      return {
+        place,
+        state: 'behind',
+        since: Math.min(wait.since, record?.last?.at ?? wait.since),
+        why: state.problem,
+      }
     }
     waits.delete(place)
-    const why = state.problem ?? 'the database writes faster than its log is sent'
-    return isLate ? { place, state: 'behind', since: state.time, why } : { place, state: 'following' }
+    if (Date.now() - state.time <= CURRENT_MS_MAX) return { place, state: 'following' }
+    return {
+      place,
+      state: 'behind',
+      since: state.time,
+      why: state.problem ?? 'it is not sent as fast as it is written',
+    }
   }
 
   #askForPoint(job: Job, { followers }: Followed): void {
@@ -208,10 +212,10 @@ export class Following {
   async #note(name: string, log: FollowedDatabase[] | undefined): Promise<void> {
     const record = this.#recordOf(name)
     if (record !== undefined && JSON.stringify(record.log) !== JSON.stringify(log))
-      await this.#context.records.put(`home.${name}`, defined<Logged>({ ...record, log }))
+      await this.#context.records.put(`home.${name}`, defined<HomeRecord>({ ...record, log }))
   }
 
-  #recordOf(app: string): Logged | undefined {
+  #recordOf(app: string): HomeRecord | undefined {
     const record = this.#context.records.get(`home.${app}`)
     return record?.home.id === this.#context.machine.id ? record : undefined
   }

@@ -96,11 +96,7 @@ export class Planner {
   }
 
   /** @param amend has the last word on the head, just before it is written. It throws to write none */
-  async restore(
-    name: string,
-    request: TransferBody & { logAt?: number },
-    amend?: Amend,
-  ): Promise<TransferPlan> {
+  async restore(name: string, request: TransferBody, amend?: Amend): Promise<TransferPlan> {
     const { records, fleet, store } = this.#context
     await this.#places.requireExtension()
     const [view, sites] = [await fleet.look(), await this.#places.sites()]
@@ -163,7 +159,7 @@ export class Planner {
 
   /** `#replay` adds PostgreSQL's log to a plan, unless the user has named the point. An order names it in any case. */
   async #replay(
-    request: TransferBody & { logAt?: number },
+    request: TransferBody,
     planned: Planned,
     wanted: Parameters<typeof planReplay>[2],
   ): Promise<Replay> {

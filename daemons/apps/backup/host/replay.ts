@@ -51,9 +51,7 @@ export async function planReplay(context: Context, places: Places, wanted: Wante
   }
   const [best] = offers.sort((a, b) => b.logs.length - a.logs.length || b.at - a.at)
   const alone = (why: string[]): Replay => ({ bytes: 0, lines: [], notes: [...notes, ...why] })
-  const { log: databases = [] } = (context.records.get(`home.${app}`) ?? {}) as {
-    log?: { place: string; state: string }[]
-  }
+  const databases = context.records.get(`home.${app}`)?.log ?? []
   const isExpected = isFollowed(policyOf(context.records.get('settings'), app))
   for (const { place, state } of isExpected ? databases : [])
     if (state !== 'stopped' && !best?.logs.some(({ stream }) => stream.place === place))
@@ -88,12 +86,12 @@ export async function replayFrom(
   { records, addressOf }: Context,
   places: Places,
   { machine, at }: NonNullable<Transfer['log']>,
-  { app, point, files }: { app: string; point: PointName; files: AppFiles },
+  { app, point, files }: { app: string; point: PointName & { at: number }; files: AppFiles },
 ): Promise<void> {
   const logs = await logsOn(places, machine, app, point, [...files.paths.keys()])
   if (logs.length === 0) throw new UserError(`it is gone from ${machine.name}`)
-  // The plan has told of damage that was there already. It has the time of the point if nothing was sound.
-  if (logs.some(({ isDamaged, time }) => isDamaged && time > 0 && time < at))
+  // The plan has told of damage that was there already.
+  if (logs.some(({ isDamaged, time }) => isDamaged && Math.max(point.at, time) < at))
     throw new UserError(`it is damaged on ${machine.name}`)
   const [peer, password] = [
     { name: machine.name, ...addressOf(machine.ip) },

@@ -129,7 +129,7 @@ export function siteRoutes(engine: Engine): Route[] {
       })
     }),
     posted('/site/*/delete', name => deleteHere(engine, name)),
-    posted<PointName>('/site/*/logs', async (name, point) => (await logs?.store.logsFor(name, point)) ?? []),
+    posted<PointName>('/site/*/logs', async (name, point) => (await logs?.offer(name, point)) ?? []),
     posted('/site/*/delete-damaged', name => deleteDamagedHere(engine, name)),
     posted<{ id: string }>('/site/*/hold', (name, { id }) => keeper.remover.holds.hold(name, `${id}`)),
     posted<{ id: string }>('/site/*/release', async (_, { id }) => keeper.remover.holds.release(`${id}`)),

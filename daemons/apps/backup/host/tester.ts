@@ -150,7 +150,7 @@ export class Tester {
         isUnpacked = true
         const logAt = await this.#replay(unpacked, point)
         await this.#tryServices(unpacked, { repository: repository!, point }, test, progress)
-        if (logAt !== undefined) Object.assign(test, { logAt })
+        if (logAt !== undefined) test.logAt = logAt
         if (logAt !== undefined && test.hasFailed)
           test.why += `. PostgreSQL's log was replayed; ${aloneAdvice(app, point)}`
       } else test.why = `${machine.name} has no room to unpack it, so it is only checked`

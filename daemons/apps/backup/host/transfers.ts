@@ -121,8 +121,8 @@ export class Transfers {
     const { name, head, revisions } = app
     const [word, target] = [head.transfer!.point!, revisions.get(head.target)!]
     await using reader = await PointReader.open(this.#context, this.#places, name, word)
-    const [manifest, bytes] = await reader.read(
-      async copy => [await copy.repository.manifest<AppManifest>(copy.id), roomFor(copy)] as const,
+    const [manifest, bytes, at] = await reader.read(
+      async copy => [await copy.repository.manifest<AppManifest>(copy.id), roomFor(copy), copy.at] as const,
     )
     const incoming = {
       app: name,
@@ -163,7 +163,7 @@ export class Transfers {
       .finally(unsubscribe)
     this.lost.set(name, lost)
     for (const path of lost) log(`${name}: ${printable(path)} is damaged in point ${word}, and is left out`)
-    await this.#replay(app, manifest.revision).catch(error => {
+    await this.#replay(app, manifest.revision, at).catch(error => {
       const why = `PostgreSQL's log cannot be laid over the point: ${reasonOf(error, this.#context)}`
       if (!head.transfer!.allowsDamage)
         throw new UserError(why, `fleetctl restore ${name} ${word} restores the point alone`)
@@ -176,8 +176,8 @@ export class Transfers {
     )
   }
 
-  /** `#replay` adds what the unpacked point lacks of the transfer's log, if it has one. */
-  async #replay({ name: app, head }: AppState, revision: Revision): Promise<void> {
+  /** `#replay` adds what the unpacked point lacks of the transfer's log, if it has one. `at` is the point's time. */
+  async #replay({ name: app, head }: AppState, revision: Revision, at = 0): Promise<void> {
     const { log, point: word = '' } = head.transfer!
     if (log === undefined) return
     const [number = 0, generation = 0] = word.split('g').map(Number)
@@ -186,7 +186,7 @@ export class Transfers {
       mounts: mountsOf(revision),
     }
     if (files.paths.size > 0)
-      await replayFrom(this.#context, this.#places, log, { app, point: { number, generation }, files })
+      await replayFrom(this.#context, this.#places, log, { app, point: { number, generation, at }, files })
   }
 
   async #swap(app: AppState, isAsked: (app: AppState) => boolean): Promise<Result> {

@@ -3,8 +3,8 @@
 import { volumeOf } from '../archive/manifest.ts'
 import { timeText } from './points.ts'
 
-/** A log that is further behind than this is a trouble. */
-export const LAG_MINUTES_MAX = 1
+/** A log that is no further behind counts as current. An idle database is reported only once a second. */
+export const CURRENT_MS_MAX = 3_000
 /** So much log is replayed in about a minute. More asks for a point, which lets the backup machine drop it. */
 const REPLAY_BYTES_MAX = 1 << 30
 const REST_MINUTES = { min: 1, max: 15 }

@@ -1,6 +1,7 @@
 // The keys below /_orlop/backup: docs/protocols/apps-backup.md, "Keys".
 
 import type { Home } from '../head.ts'
+import type { FollowedDatabase } from './follow.ts'
 import type { Settings } from './settings.ts'
 import type { Point, Problem, RestoreTest } from './shapes.ts'
 
@@ -48,6 +49,8 @@ export interface HomeRecord {
   isRefused?: boolean
   /** Why the last point had to pause the app; absent if it did not. */
   pauses?: string
+  /** The databases of PostgreSQL in its data. Absent unless the app's log is to be followed. */
+  log?: FollowedDatabase[]
   notes: string[]
 }
 
@@ -69,6 +72,8 @@ export interface KeeperRecord {
   /** `after` is the number of the newest point at that time if the next one is to read all files again, and else -1. */
   damage?: Problem & { after: number; at: number }
   room?: Problem & { at: number }
+  /** The home says that its log follows, and nothing arrives. `at` is how far that reaches beyond `point`, if at all. */
+  silence?: { point: string; at?: number; isHomeUp: boolean }
 }
 
 /** `UploadTally` has what the copies of the last month have added off-site. */

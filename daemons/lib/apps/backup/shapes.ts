@@ -51,6 +51,19 @@ export interface RestoreTest {
   /** Why the test failed, or was only a check. */
   why?: string
   hasFailed: boolean
+  /** PostgreSQL's log was laid over the point, up to this time. */
+  logAt?: number
+}
+
+/** `Loss` says what a restore would lose now: all that was written after these times. */
+export interface Loss {
+  pointAt: number
+  /** `--follow` or `--failover` is set. */
+  isFollowed?: boolean
+  /** Each PostgreSQL of the app would come back as of a moment ago. */
+  isLogCurrent?: boolean
+  /** They would come back as of this time, or later. */
+  logAt?: number
 }
 
 /** `Upload` is what an app's points add off-site, without the first full copy. */
@@ -81,6 +94,8 @@ export interface BackupRow {
   isDirect?: boolean
   /** Absent until an hour of copies has been measured with the present settings. */
   upload?: Upload
+  /** Absent without a point, and for an app that is not deployed. */
+  loss?: Loss
   /** The start of the point that is being made. */
   begunAt?: number
   /** The size of the repository. */
@@ -104,6 +119,8 @@ export interface BackupRow {
     shrunk?: Problem & { point: string }
     /** Points take so long that they are made less often. */
     pace?: Problem
+    /** PostgreSQL's log is over a minute behind, or has long served no point. */
+    log?: Problem
   }
   notes: string[]
 }
@@ -150,6 +167,8 @@ export interface TransferBody {
   isDataOnly?: boolean
   /** Files that are damaged in every place are left out. */
   allowsDamage?: boolean
+  /** In a plan's order: the point was not named, and PostgreSQL's log is laid over it at least up to this time. */
+  logAt?: number
   /** The `index` of the plan. With it the plan is carried out. */
   index?: number
 }

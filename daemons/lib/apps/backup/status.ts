@@ -1,6 +1,7 @@
 import { withAppPaths } from '../mounted.ts'
 import type { AppState } from '../rollout/view.ts'
 import { offsiteEveryOf } from './interval.ts'
+import { lossOf } from './loss.ts'
 import { shownUrl } from './offsite.ts'
 import { type HomeRecord, NO_KEEPER, type RecordSource, writableOffsite } from './records.ts'
 import { everyOf, graceOf, isAhead, paceOf } from './schedule.ts'
@@ -68,6 +69,7 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
   const intervalMs = offsiteEveryOf(policy, record, minuteMs)
   const dues = everyMs > 0 && duesOf(since, graceMs, record?.last, offsite, scene, intervalMs)
   const isUploading = everyMs > 0 && record !== undefined && writableOffsite(records) !== undefined
+  const log = isLive ? lossOf({ policy, record, kept, homeId: home?.id }, scene) : undefined
   const slow = `a point takes ${Math.ceil((record?.tookMs ?? 0) / 1000)} s, and the home then rests. Raise --every, or --skip data`
   return defined({
     name,
@@ -79,6 +81,7 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
     offsiteEveryMs: policy.offsiteEveryMs,
     isDirect: record?.isDirect,
     upload: isUploading ? uploadOf(kept.uploads, { policy, home: record, minuteMs }) : undefined,
+    loss: log?.loss,
     begunAt: isLive ? record?.begunAt : undefined,
     bytes: kept.bytes,
     test: kept.test,
@@ -94,10 +97,11 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
       prune: pruneProblem(kept.pruneProblem, scene),
       shrunk: isLive ? shrunkOf(record) : undefined,
       pace: everyMs > 0 && paceMs > everyMs ? { since: record!.triedAt, why: slow } : undefined,
+      log: log?.problem,
     }),
     notes: phase.startsWith('remov')
       ? [`it is undeployed, and its points stay until fleetctl backups ${name} --delete`]
-      : (record?.notes ?? []),
+      : [...(record?.notes ?? []), ...(log?.notes ?? [])],
   })
 }
 

@@ -89,6 +89,7 @@ function own(row: BackupRow, now: number): BackupTrouble[] {
       problems.damage ? undefined : failed,
     ),
     ...trouble('pace', 'warn', `${name} is backed up less often than it should be`, problems.pace),
+    ...trouble('log', 'warn', `PostgreSQL's log of ${name} is behind`, problems.log),
     ...trouble('shrunk', 'warn', `the data of ${name} has lost most of its size`, shrunk),
     ...trouble('prune', 'warn', `old points of ${name} are not being removed`, problems.prune),
   ]

@@ -12,6 +12,8 @@ const DELETED_BYTES_MAX = 512 << 20
 const DELETED_PART_MAX = 0.25
 /** Each read that does not reach the end of the log is followed by one that is so many times as long. */
 const GROWTH = 8
+/** File times may be this coarse, so a second change soon after the first can leave them as they are. */
+const FILE_TIME_SLACK_MS = 1_100
 
 export interface Batch {
   log: Buffer
@@ -32,6 +34,7 @@ export class Segments {
   /** The files whose names are gone. */
   readonly #nameless = new Set<FileHandle>()
   #current: { start: number; file: FileHandle } | undefined
+  #listedCtimeMs: number | undefined
 
   constructor(wal: Folder, geometry: Geometry) {
     this.#wal = wal
@@ -44,15 +47,8 @@ export class Segments {
 
   /** Opens the new files, and lets those go that have no name and lie before `at`. @throws UserError */
   async hold(at: number): Promise<void> {
-    const { timeline, segmentBytes } = this.#geometry
-    const entries = await this.#wal.entries(WAL_ENTRIES_MAX)
-    const names = new Set(entries.flatMap(({ name }) => (timelineOf(name) === timeline ? name : [])))
-    for (const [name, file] of this.#named)
-      if (!names.has(name) && this.#named.delete(name)) this.#nameless.add(file)
-    for (const name of names) {
-      const file = this.#named.has(name) ? undefined : await this.#wal.file(name)
-      if (file !== undefined) this.#named.set(name, file)
-    }
+    const { segmentBytes } = this.#geometry
+    await this.#list()
     let deletedBytes = 0
     for (const file of this.#nameless)
       if (((await addressAt(file, 0)) ?? 0) + segmentBytes <= at) {
@@ -94,6 +90,26 @@ export class Segments {
     }
     if (cursor.last === 0) throw new UserError('its log lacks the last checkpoint, or has an unknown format')
     return cursor
+  }
+
+  /** A log of gigabytes has hundreds of files, so the folder is listed only when it has changed. */
+  async #list(): Promise<void> {
+    const { ctimeMs } = await this.#wal.stat()
+    if (ctimeMs === this.#listedCtimeMs) return
+    this.#listedCtimeMs = Date.now() - ctimeMs > FILE_TIME_SLACK_MS ? ctimeMs : undefined
+    const entries = await this.#wal.entries(WAL_ENTRIES_MAX)
+    const names = new Set(
+      entries
+        .map(({ name }) => name)
+        .filter(name => timelineOf(name) === this.#geometry.timeline)
+        .sort(),
+    )
+    for (const [name, file] of this.#named)
+      if (!names.has(name) && this.#named.delete(name)) this.#nameless.add(file)
+    for (const name of names) {
+      const file = this.#named.has(name) ? undefined : await this.#wal.file(name)
+      if (file !== undefined) this.#named.set(name, file)
+    }
   }
 
   /** `#read` returns fewer bytes where no file has the rest. */

@@ -39,7 +39,9 @@ export interface StoredLog {
 }
 
 /** `Heard` is the last frame of a stream, which may not be on disk because it had only the time. */
-interface Heard extends Pick<Frame, 'end' | 'time' | 'begun'> {
+interface Heard extends Pick<Frame, 'end' | 'time'> {
+  /** When it came, by the steady clock. */
+  at: number
   app: string
   stream: Stream
   /** Ends the connection. It is absent when that is over. */
@@ -53,6 +55,7 @@ export class LogStore {
   readonly #heard = new Map<string, Heard>()
   /** By app. Making and removing files take turns. */
   readonly #turns = new KeyedTurns()
+  readonly #startedAt = performance.now()
 
   constructor(options: Options) {
     this.#options = options
@@ -96,7 +99,7 @@ export class LogStore {
           out!.bytes += sealed.length
         }
         end = frame.end
-        this.#heard.set(folder, { app, stream, end, time, begun, cut: connection.cut })
+        this.#heard.set(folder, { app, stream, end, time, at: performance.now(), cut: connection.cut })
         yield end
       }
     } finally {
@@ -106,12 +109,10 @@ export class LogStore {
     }
   }
 
-  /** Returns, by the place of each database, the time up to which a point's log has arrived. It reads no file. */
-  heardFor(app: string, point: PointName): Map<string, number> {
-    const serving = this.#heard
-      .values()
-      .filter(one => one.app === app && filesFor(point, one.stream, [logFile(0, one.begun)]).length > 0)
-    return new Map([...serving].sort((a, b) => a.time - b.time).map(one => [one.stream.place, one.time]))
+  /** Returns how long ago a frame of a database has arrived, or this daemon has started. */
+  silenceOf(app: string, place: string): number {
+    const own = this.#heard.values().filter(one => one.app === app && one.stream.place === place)
+    return performance.now() - Math.max(this.#startedAt, ...own.map(({ at }) => at))
   }
 
   /** Reads back all that goes beyond a point, and returns the stream of each database that reaches furthest. */
