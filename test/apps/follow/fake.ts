@@ -120,7 +120,7 @@ export class FakeDatabase {
   readonly log: FakeLog
   #flushed = BASE
 
-  constructor(folder: string, log = new FakeLog(8)) {
+  constructor(folder: string, log = new FakeLog(14)) {
     this.folder = folder
     this.log = log
     for (const name of ['global', 'pg_wal', 'pg_tblspc']) mkdirSync(`${folder}/${name}`, { recursive: true })

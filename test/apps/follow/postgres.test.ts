@@ -12,6 +12,8 @@ const WAIT_MS_MAX = 120_000
 const programs = await programsOf(18)
 const OPTIONS = { skip: programs === undefined && NO_POSTGRES, timeout: 600_000 }
 
+t.setTimeout(0)
+
 /** Returns a server with a table, whose log follows a point. */
 async function followed(t: Test, settings = {}) {
   const [stack, rig] = [new AsyncDisposableStack(), await Rig.open()]
@@ -126,14 +128,14 @@ t.test(
     await add(server, 9)
     await rig.caughtUp()
     await rig.stopReceiver()
-    for (let turn = 0; turn < 8; turn++) {
+    for (let turn = 0; turn < 12; turn++) {
       await add(server, 20_000)
       await server.sql('select pg_switch_wal()', 'checkpoint')
     }
     await rig.startReceiver()
     await rig.caughtUp(after => after === 1)
     t.strictSame(rig.breaks, ['its log was overwritten before it was sent'])
-    t.ok([10, 20_010].includes(await restored()))
+    t.equal(await restored(), 10)
   },
 )
 

@@ -41,8 +41,8 @@ export class Rig {
     this.folder = folder
   }
 
-  static async open(): Promise<Rig> {
-    const rig = new Rig(await mkdtemp(join(tmpdir(), 'follow-')))
+  static async open(parent = tmpdir()): Promise<Rig> {
+    const rig = new Rig(await mkdtemp(join(parent, 'follow-')))
     await rig.startReceiver()
     return rig
   }

@@ -11,6 +11,7 @@ import type { Cursor } from './wal.ts'
 
 /** The status by which a backup machine says that it lacks what it has acknowledged. The stream ends. */
 export const GONE = 410
+export const NO_ROOM = 507
 export const NONCE_BYTES = 12
 /** A frame is closed when it has this much of the log. */
 export const BATCH_BYTES = 2 << 20

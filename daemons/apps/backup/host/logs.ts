@@ -5,6 +5,7 @@ import { CROWDED_PART, spareBytes } from '#lib/apps/backup/schedule.ts'
 import type { Route } from '../../api/host/server.ts'
 import { Refusal } from '../../api/refusal.ts'
 import type { PointName } from '../follow/files.ts'
+import { NO_ROOM } from '../follow/frames.ts'
 import { logRoutes } from '../follow/host/routes.ts'
 import { LogStore, type StoredLog } from '../follow/host/store.ts'
 import type { Context } from './context.ts'
@@ -16,7 +17,6 @@ import type { Shelf } from './shelf.ts'
 const LOG_BYTES_MAX = 8 * 2 ** 30
 /** A home sends a frame each second. */
 const SILENCE_MS_MAX = 10_000
-const NO_ROOM = 507
 
 /** `Logs` receives the logs of the apps whose backup machine this is, and drops what their points have. */
 export class Logs {

@@ -72,6 +72,13 @@ function openFilesBelow(folder: string): string[] {
   return targets.filter(path => path.startsWith(folder))
 }
 
+/** Writes more than a sender keeps in memory, so that all after it stays in the files. It ends in segment 9. */
+async function fillWindow({ follower }: Rig, database: FakeDatabase): Promise<void> {
+  database.log.add(Buffer.alloc(9 << 20))
+  database.flush()
+  await until(() => follower.state.kind === 'following' && follower.state.bytes > 9 << 20)
+}
+
 const problemOf = ({ follower: { state } }: Rig) => (state.kind === 'following' ? state.problem : undefined)
 
 t.test('a point and its log are the database, also across segments', async t => {
@@ -96,20 +103,21 @@ t.test('segments that a checkpoint renames or removes are still sent, and then l
   const { rig, database, log, write, copy } = await followed(t)
   rig.refusal = 'it is away'
   await until(() => problemOf(rig) === 'it is away')
+  await fillWindow(rig, database)
   for (const _ of [0, 1]) {
     write()
     log.switch()
   }
   write()
-  await until(() => [1, 2].every(number => openFilesBelow(database.segment(number)).length > 0))
+  await until(() => [9, 10, 11].every(number => openFilesBelow(database.segment(number)).length > 0))
   // This one gets its pages and loses its name between two looks.
   log.switch()
   write()
   log.switch()
   database.checkpoint()
-  renameSync(database.segment(3), database.segment(7))
-  renameSync(database.segment(0), database.segment(6))
-  for (const number of [1, 2]) rmSync(database.segment(number))
+  renameSync(database.segment(12), database.segment(15))
+  renameSync(database.segment(9), database.segment(14))
+  for (const number of [10, 11]) rmSync(database.segment(number))
   rig.refusal = undefined
   await rig.caughtUp()
   await rig.restore(filesOf(copy))

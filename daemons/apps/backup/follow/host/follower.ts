@@ -1,18 +1,16 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { systemClock as clock } from '#lib/time/host/clock.ts'
-import { Wakeup } from '#lib/time/wakeup.ts'
-import { Refusal } from '../../../api/refusal.ts'
-import { SiteAway } from '../../../world.ts'
-import { type Frame, GONE, type Stream } from '../frames.ts'
+import type { Stream } from '../frames.ts'
 import type { AppFiles } from './database.ts'
-import { Link, type Target } from './link.ts'
+import { Sender, type Target } from './sender.ts'
 import { Stopped, Tail } from './tail.ts'
 
 /** With the way to the other machine, this is what the death of a home loses. */
 const POLL_MS = 200
 /** An idle database is reported so often. The other machine keeps that in memory. */
 const HEARTBEAT_MS = 1_000
+/** The sender has room again soon, unless the other machine is away. */
+const FULL_MS = 20
 const RETRY_MS = 1_000
 /** The database is looked up by its path so often, and one that cannot be followed is tried again. */
 const VERIFY_MS = 5_000
@@ -40,7 +38,7 @@ export type FollowerState =
       /** The other machine has the log up to this time; until its first answer, that of the start. */
       time: number
       isReceived: boolean
-      /** What was sent since the last point was begun. */
+      /** What was read since the last point was begun. */
       bytes: number
       /** Why the last frame has not arrived. */
       problem?: string | undefined
@@ -82,72 +80,40 @@ export class Follower {
 
   /** `#follow` sends one stream, and ends only by throwing. */
   async #follow(): Promise<never> {
-    const { app, place, generation, target, files, begun, onChange } = this.#options
+    const { app, place, generation, target, files, begun, reasonOf, onChange } = this.#options
     const { signal } = this.#ending
     await using tail = await Tail.open(files(), place, signal)
     // The number is read after the end of the log was, so each later point has the log up to there.
     const stream = { id: randomBytes(8).toString('hex'), place, generation, after: begun() }
     const state: Following = { kind: 'following', stream, time: Date.now(), isReceived: false, bytes: 0 }
     this.state = state
-    const connect = (sent: number) =>
-      new Link({ ...target, peer: { ...target.peer, signal } }, app, stream, sent)
-    let link: Link | undefined
-    let [last, sentAt, verifiedAt] = [{ end: 0, begun: -1 }, Number.NEGATIVE_INFINITY, performance.now()]
-    try {
-      for (;;) {
-        const polledAt = performance.now()
-        if (polledAt - verifiedAt >= VERIFY_MS) {
-          await tail.verify(files(), place)
-          verifiedAt = polledAt
-        }
-        const frame = await tail.next(begun)
-        if (frame.log.length > 0 || frame.begun !== last.begun || polledAt - sentAt >= HEARTBEAT_MS) {
-          link = await this.#deliver(frame, link, () => connect(last.end), tail, state)
-          state.bytes = frame.log.length + (frame.begun === last.begun ? state.bytes : 0)
-          state.time = frame.time
-          ;[last, sentAt] = [{ end: frame.end, begun: frame.begun }, polledAt]
-          if (!state.isReceived) {
-            state.isReceived = true
-            onChange()
-          }
-        }
-        signal.throwIfAborted()
-        if (frame.isAtEnd) await pause(Math.max(0, polledAt + POLL_MS - performance.now()))
-      }
-    } finally {
-      link?.[Symbol.dispose]()
-    }
-  }
-
-  /** `#deliver` tries for as long as the log lasts, and returns the link that has worked. */
-  async #deliver(frame: Frame, old: Link | undefined, connect: () => Link, tail: Tail, state: Following) {
-    for (let link = old ?? connect(); ; link = connect()) {
-      try {
-        await this.#holding(tail, link.send(frame))
-        state.problem = undefined
-        return link
-      } catch (error) {
-        link[Symbol.dispose]()
-        if (!(error instanceof SiteAway || (error instanceof Refusal && error.status !== GONE))) throw error
-        state.problem = this.#options.reasonOf(error)
-      }
-      await this.#holding(tail, pause(RETRY_MS, undefined, { signal: this.#ending.signal }))
-    }
-  }
-
-  /** `#holding` waits for some work, and meanwhile keeps the files that the database would take away. */
-  async #holding(tail: Tail, work: Promise<void>): Promise<void> {
-    const wakeup = new Wakeup()
-    let isOver = false
-    const end = (): void => {
-      isOver = true
-      wakeup.request()
-    }
-    work.then(end, end)
+    using sender = new Sender(target, app, stream, time => {
+      const isFirst = !state.isReceived
+      Object.assign(state, { time, isReceived: true, problem: undefined })
+      if (isFirst) onChange()
+    })
+    let [last, verifiedAt] = [{ at: 0, begun: -1 }, performance.now()]
     for (;;) {
-      await wakeup.wait(clock, POLL_MS, this.#ending.signal)
-      if (isOver || this.#ending.signal.aborted) return await work
-      await tail.hold()
+      const polledAt = performance.now()
+      signal.throwIfAborted()
+      if (sender.failure !== undefined) throw sender.failure
+      state.problem = sender.problem && reasonOf(sender.problem)
+      if (polledAt - verifiedAt >= VERIFY_MS) {
+        await tail.verify(files(), place)
+        verifiedAt = polledAt
+      }
+      if (sender.isFull) {
+        await tail.hold()
+        await pause(sender.problem ? POLL_MS : FULL_MS)
+        continue
+      }
+      const frame = await tail.next(begun)
+      if (frame.log.length > 0 || frame.begun !== last.begun || polledAt - last.at >= HEARTBEAT_MS) {
+        sender.send(frame)
+        state.bytes = frame.log.length + (frame.begun === last.begun ? state.bytes : 0)
+        last = { at: polledAt, begun: frame.begun }
+      }
+      if (frame.isAtEnd) await pause(Math.max(1, Math.round(polledAt + POLL_MS - performance.now())))
     }
   }
 }

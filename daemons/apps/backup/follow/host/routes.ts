@@ -13,7 +13,7 @@ import type { LogStore } from './store.ts'
 
 interface Options {
   store: LogStore
-  /** Throws unless this machine is to take a stream from that home. It is asked again after each frame. */
+  /** Throws unless this machine is to take a stream from that home. It is asked again for each frame. */
   admit(app: string, homeId: string): void
   /** It ends the connections, which would hold the daemon's exit up. */
   signal: AbortSignal
@@ -26,13 +26,11 @@ export function logRoutes({ store, admit, signal }: Options): Route[] {
     const [stream, homeId] = [streamOf(exchange, app), exchange.query.get('home') ?? '']
     admit(app, homeId)
     const cut = (): void => void exchange.request.destroy()
-    const connection = { bytes: exchange.bytes(), cut }
     signal.addEventListener('abort', cut, { signal: exchange.signal })
-    await exchange.lines(async acknowledge => {
-      for await (const end of store.receive(app, stream, numberOf(exchange, 'sent'), connection)) {
-        acknowledge(`${end}`)
-        admit(app, homeId)
-      }
+    await exchange.lines(async progress => {
+      const acknowledge = (frames: number): void => progress(`${frames}`)
+      const connection = { bytes: exchange.bytes(), admit: () => admit(app, homeId), acknowledge, cut }
+      await store.receive(app, stream, numberOf(exchange, 'sent'), connection)
       return {}
     })
   }

@@ -2,7 +2,7 @@ import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
-import { namesIn, readIfThere, unlessAbsent, writeFully } from '#lib/host/files.ts'
+import { namesIn, readIfThere, unlessAbsent } from '#lib/host/files.ts'
 import { KeyedTurns } from '#lib/turns.ts'
 import { Refusal } from '../../../api/refusal.ts'
 import { filesFor, type LogFile, logFile, logFilesIn, obsoleteFiles, type PointName } from '../files.ts'
@@ -16,6 +16,7 @@ import {
   type Stream,
   unseal,
 } from '../frames.ts'
+import { Appender } from './appender.ts'
 
 const STREAM_FILE = 'stream.json'
 /** A file is read whole, and the room on the disk is looked at before each. */
@@ -26,6 +27,15 @@ interface Options {
   password(): string
   /** Throws if an app's log may not grow. */
   requireRoom(app: string): Promise<void>
+}
+
+interface Connection {
+  bytes: AsyncIterable<Buffer>
+  /** Throws unless its frames are still wanted. */
+  admit(): void
+  /** Gets the number of its frames that are on disk. */
+  acknowledge(frames: number): void
+  cut(): void
 }
 
 /** `StoredLog` says how far a stream brings a point. */
@@ -66,46 +76,34 @@ export class LogStore {
   }
 
   /**
-   * Writes the frames of one connection, and yields the end of each once it is on disk.
+   * Writes the frames of one connection, until that ends.
    *
    * @param sent what the home has been told is on disk
    * @throws Refusal
    */
-  async *receive(
-    app: string,
-    stream: Stream,
-    sent: number,
-    connection: { bytes: AsyncIterable<Buffer>; cut(): void },
-  ): AsyncGenerator<number> {
+  async receive(app: string, stream: Stream, sent: number, connection: Connection): Promise<void> {
     const [folder, key] = [this.#folderOf(app, stream), keyFor(this.#options.password(), app, stream)]
     this.#heard.get(folder)?.cut?.()
     if (sent > 0 && (await this.#endOf(app, stream)) < sent)
       throw new Refusal(GONE, 'its backup machine has lost a part of the log')
-    let [end, out] = [sent, undefined as { file: FileHandle; begun: number; bytes: number } | undefined]
+    await using out = new Appender(connection.acknowledge)
+    let last = { end: sent, begun: -1 }
     try {
       for await (const sealed of cutFrames(connection.bytes)) {
+        connection.admit()
         const frame = unseal(sealed, key)
         if (frame === undefined) throw new Refusal(400, 'the log has another password')
-        if (end > 0 && frame.from.at !== end) throw new Refusal(GONE, 'a part of the log has not arrived')
-        const { begun, time, log } = frame
-        const isNew = out?.begun !== begun || (out.bytes >= FILE_BYTES && log.length > 0)
-        if (isNew) {
-          await out?.file.close()
-          out = { file: await this.#create(app, stream, begun), begun, bytes: 0 }
-        }
-        if (isNew || log.length > 0) {
-          await writeFully(out!.file, sealed, out!.bytes)
-          await out!.file.datasync()
-          out!.bytes += sealed.length
-        }
-        end = frame.end
+        const { from, end, begun, time, log } = frame
+        if (last.end > 0 && from.at !== last.end) throw new Refusal(GONE, 'a part of the log has not arrived')
+        const isNew = begun !== last.begun || (out.bytes >= FILE_BYTES && log.length > 0)
+        if (isNew) await out.goOnIn(() => this.#create(app, stream, begun))
+        await out.add(isNew || log.length > 0 ? sealed : undefined)
+        last = { end, begun }
         this.#heard.set(folder, { app, stream, end, time, at: performance.now(), cut: connection.cut })
-        yield end
       }
     } finally {
       const heard = this.#heard.get(folder)
       if (heard?.cut === connection.cut) heard.cut = undefined
-      await out?.file.close()
     }
   }
 
