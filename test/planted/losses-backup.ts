@@ -1,4 +1,5 @@
 import { edits, type Mistake } from '../lib/planted/bug.ts'
+import { FOLLOW_LOSSES } from './losses-follow.ts'
 
 const RETENTION = 'daemons/lib/apps/backup/retention'
 const REPLACE = 'daemons/apps/data/host/replace'
@@ -17,6 +18,7 @@ function mistake(name: string, file: string, test: string, from: string, to: str
 
 /** Mistakes that forget a point that is needed, or lose data in a restore or a move. */
 export const BACKUP_LOSSES: readonly Mistake[] = [
+  ...FOLLOW_LOSSES,
   mistake(
     'a check forgets damaged points',
     `${HOST}/remover`,

@@ -92,7 +92,7 @@ export class Follower {
       Object.assign(state, { time, isReceived: true, problem: undefined })
       if (isFirst) onChange()
     })
-    let [last, verifiedAt] = [{ at: 0, begun: -1 }, performance.now()]
+    let [last, verifiedAt] = [{ at: 0, begun: -1, isEmpty: false }, performance.now()]
     for (;;) {
       const polledAt = performance.now()
       signal.throwIfAborted()
@@ -107,13 +107,15 @@ export class Follower {
         await pause(sender.problem ? POLL_MS : FULL_MS)
         continue
       }
-      const frame = await tail.next(begun)
-      if (frame.log.length > 0 || frame.begun !== last.begun || polledAt - last.at >= HEARTBEAT_MS) {
+      const isDue = begun() !== last.begun || polledAt - last.at >= HEARTBEAT_MS
+      const frame = !isDue && last.isEmpty && (await tail.isIdle()) ? undefined : await tail.next(begun)
+      if (frame !== undefined && (isDue || frame.log.length > 0)) {
         sender.send(frame)
         state.bytes = frame.log.length + (frame.begun === last.begun ? state.bytes : 0)
-        last = { at: polledAt, begun: frame.begun }
+        last = { at: polledAt, begun: frame.begun, isEmpty: frame.log.length === 0 }
       }
-      if (frame.isAtEnd) await pause(Math.max(1, Math.round(polledAt + POLL_MS - performance.now())))
+      if (frame?.isAtEnd !== false)
+        await pause(Math.max(1, Math.round(polledAt + POLL_MS - performance.now())))
     }
   }
 }

@@ -35,6 +35,8 @@ export class Segments {
   readonly #nameless = new Set<FileHandle>()
   #current: { start: number; file: FileHandle } | undefined
   #listedCtimeMs: number | undefined
+  /** No file has this segment. One that gets it gets its name too, which changes the folder. */
+  #missing: number | undefined
 
   constructor(wal: Folder, geometry: Geometry) {
     this.#wal = wal
@@ -80,6 +82,13 @@ export class Segments {
     }
   }
 
+  /** Tells by one read that no record follows a cursor. */
+  async endsAt(cursor: Cursor): Promise<boolean> {
+    const bytes = await this.#read(cursor.at, this.#geometry.pageBytes)
+    const { length, stop } = scan(bytes, cursor, this.#geometry)
+    return length === 0 && (stop === 'end' || bytes.length === 0)
+  }
+
   /** Finds the end of the log as recovery would, from the last checkpoint on. @throws UserError */
   async end({ checkpoint }: Control, signal?: AbortSignal): Promise<Cursor> {
     let cursor = { at: checkpoint, last: 0, crc: 0 }
@@ -97,6 +106,7 @@ export class Segments {
     const { ctimeMs } = await this.#wal.stat()
     if (ctimeMs === this.#listedCtimeMs) return
     this.#listedCtimeMs = Date.now() - ctimeMs > FILE_TIME_SLACK_MS ? ctimeMs : undefined
+    this.#missing = undefined
     const entries = await this.#wal.entries(WAL_ENTRIES_MAX)
     const names = new Set(
       entries
@@ -138,8 +148,10 @@ export class Segments {
   }
 
   async #search(start: number): Promise<FileHandle | undefined> {
+    if (this.#missing === start) return undefined
     for (const file of [...this.#nameless, ...this.#named.values()])
       if ((await addressAt(file, 0)) === start) return file
+    this.#missing = start
     return undefined
   }
 

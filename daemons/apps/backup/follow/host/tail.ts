@@ -70,6 +70,11 @@ export class Tail {
     return { ...frame, time: this.#time }
   }
 
+  /** Tells whether `next` would be empty, at a third of its cost. It does not see a gap. */
+  isIdle(): Promise<boolean> {
+    return this.#segments.endsAt(this.#cursor)
+  }
+
   /** Keeps the files that are not read yet. It is called while the reader waits. */
   hold(): Promise<void> {
     return this.#segments.hold(this.#cursor.at)
