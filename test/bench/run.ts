@@ -4,6 +4,7 @@ const BENCHES: [name: string, measures: string, takes: string][] = [
   ['backup', 'a point beside plain restic, its pause, and memory without backups', '40 minutes'],
   ['etcd', 'our etcd beside the original: requests, watchers, memory, failover', '20 minutes'],
   ['fleet', '3, 100 and 1,000 machines with 10,000 units: placing, requests, memory', '8 minutes'],
+  ['follow', "pgbench while PostgreSQL's log is followed and while not, and an idle database", '6 minutes'],
   ['http', 'our HTTP server beside node:http', '80 seconds'],
   ['image', 'build time, sizes, boot time and idle memory of the image and its variants', '25 minutes'],
   ['ingress', "requests through an app's route, beside HAProxy with a fixed server", '15 minutes'],
