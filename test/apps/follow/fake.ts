@@ -41,7 +41,7 @@ export class FakeLog {
   }
 
   get cursor(): Cursor {
-    return this.cursors.at(-1)
+    return this.cursors.at(-1)!
   }
 
   add(data: Buffer, manager = 10, info = 0): void {
@@ -77,7 +77,7 @@ export class FakeLog {
     this.add(Buffer.alloc(0), 0, 0x40)
   }
 
-  slice(from: number, to = this.ends.at(-1)): Buffer {
+  slice(from: number, to = this.ends.at(-1)!): Buffer {
     return this.bytes.subarray(from - this.base, to - this.base)
   }
 

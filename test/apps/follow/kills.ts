@@ -42,7 +42,7 @@ export async function killOften(t: Test, programs: string, kills: number, random
   for (const [megabytes, count] of [
     [16, Math.ceil(kills / 2)],
     [1, Math.floor(kills / 2)],
-  ]) {
+  ] as const) {
     await using rig = await Rig.open()
     await initdb(programs, `${rig.folder}/data`, [`--wal-segsize=${megabytes}`])
     let server = await Postgres.start(programs, `${rig.folder}/data`, SETTINGS)
@@ -55,8 +55,10 @@ export async function killOften(t: Test, programs: string, kills: number, random
         await rename(`${rig.folder}/point`, server.folder)
         const log = await rig.restore(filesOf(server.folder))
         server = await Postgres.start(programs, server.folder, SETTINGS)
-        const [rows, last] = (await server.sql('select count(*), max(n) from acks')).split('|').map(Number)
-        const [restored, promised] = [rows - first + 1, times.filter(time => time < log.time).length]
+        const [rows = 0, last] = (await server.sql('select count(*), max(n) from acks'))
+          .split('|')
+          .map(Number)
+        const [restored, promised] = [rows - first + 1, times.filter(time => time < log!.time).length]
         t.strictSame(
           [
             rows === last,
@@ -68,7 +70,7 @@ export async function killOften(t: Test, programs: string, kills: number, random
           [true, true, true, 't', ''],
           `${restored} of ${times.length} rows; the point had ${atPoint}, and the plan would promise ${promised}`,
         )
-        tally.lostMs.push(restored < times.length ? Math.max(0, diedAt - times[restored]) : 0)
+        tally.lostMs.push(restored < times.length ? Math.max(0, diedAt - times[restored]!) : 0)
         tally.fromLog += restored - atPoint
         await rig.store.prune('shop', { generation: 0, number: rig.begun + 1 })
       }

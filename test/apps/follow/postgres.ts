@@ -54,7 +54,7 @@ export class Postgres {
     const container = ['unshare', ...AS_USER, '--ipc', '--pid', '--fork', '--kill-child']
     const words = ['--pdeathsig', 'KILL', ...container, `${programs}/postgres`, '-D', folder, '-k', sockets]
     this.#process = spawn('setpriv', [...words, ...flags], { stdio: ['ignore', 'ignore', 'pipe'] })
-    this.#process.stderr.on('data', text => (this.log += text))
+    this.#process.stderr!.on('data', text => (this.log += text))
     this.#exit = once(this.#process, 'close')
   }
 
@@ -95,8 +95,8 @@ export class Postgres {
   /** Adds rows to the table `acks` until the server ends. The list gets the time at which each was acknowledged. */
   countRows(first: number): number[] {
     const [times, client] = [[] as number[], this.spawn('psql', ['-XAt', '-v', 'ON_ERROR_STOP=1'])]
-    const insert = () => client.stdin.write(`insert into acks values (${first + times.length});\n`)
-    createInterface({ input: client.stdout }).on('line', () => {
+    const insert = () => client.stdin!.write(`insert into acks values (${first + times.length});\n`)
+    createInterface({ input: client.stdout! }).on('line', () => {
       times.push(Date.now())
       setTimeout(insert, 10)
     })
@@ -115,7 +115,7 @@ export class Postgres {
 
   /** The postmaster's ID, as this test sees it. */
   async pid(): Promise<number> {
-    return (await childrenOf(this.#process.pid))[0]
+    return (await childrenOf(this.#process.pid!))[0]!
   }
 
   /** Copies its files as they are at one instant. */

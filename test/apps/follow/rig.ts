@@ -33,9 +33,9 @@ export class Rig {
   readonly breaks: string[] = []
   /** The stacks of bugs. */
   readonly bugs: string[] = []
-  store: LogStore
+  store!: LogStore
   follower: Follower | undefined
-  #server: ApiServer
+  #server!: ApiServer
 
   private constructor(folder: string) {
     this.folder = folder
@@ -87,9 +87,11 @@ export class Rig {
   async caughtUp(isSo: (after: number) => boolean = () => true): Promise<void> {
     const now = Date.now()
     await until(() => {
-      const { state } = this.follower
+      const { state } = this.follower!
       return state.kind === 'following' && state.isReceived && state.time > now && isSo(state.stream.after)
-    }, WAIT_MS_MAX).catch(() => Promise.reject(new Error(JSON.stringify([this.follower.state, this.breaks]))))
+    }, WAIT_MS_MAX).catch(() =>
+      Promise.reject(new Error(JSON.stringify([this.follower!.state, this.breaks]))),
+    )
   }
 
   /** Lays the log over a copy that was made as this point, as another machine would. */

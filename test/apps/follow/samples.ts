@@ -12,7 +12,7 @@ const SEGMENT_BYTES = 16 << 20
 
 const samples: object[] = []
 for (const version of [13, 14, 15, 16, 17, 18]) {
-  const [programs, folder] = [await programsOf(version), await mkdtemp(join(tmpdir(), 'sample-'))]
+  const [programs, folder] = [(await programsOf(version))!, await mkdtemp(join(tmpdir(), 'sample-'))]
   await initdb(programs, folder)
   await using server = await Postgres.start(programs, folder, { autovacuum: 'off' })
   const start = await server.sql(
@@ -32,10 +32,10 @@ for (const version of [13, 14, 15, 16, 17, 18]) {
     start,
     `${folder}/pg_wal/${SEGMENT}`,
   ])
-  const starts = [...`${stdout}`.matchAll(/lsn: 0\/(\w+), prev/g)].map(([, hex]) => Number.parseInt(hex, 16))
+  const starts = [...`${stdout}`.matchAll(/lsn: 0\/(\w+), prev/g)].map(([, hex]) => Number.parseInt(hex!, 16))
   const log = (await readFile(`${folder}/pg_wal/${SEGMENT}`)).subarray(
-    starts[0] - SEGMENT_BYTES,
-    starts.at(-1) - SEGMENT_BYTES + 64,
+    starts[0]! - SEGMENT_BYTES,
+    starts.at(-1)! - SEGMENT_BYTES + 64,
   )
   const control = (await readFile(`${folder}/global/pg_control`)).toString('base64', 0, 512)
   samples.push({ version, control, log: gzipSync(log).toString('base64'), starts })
