@@ -49,6 +49,7 @@ async function main(): Promise<void> {
   const rig = endings.use(await Rig.open(OTHER_DISK))
   await server.run('pgbench', ['--initialize', '--scale=5', '--quiet'])
   const turns = await takeTurns(rig, server)
+  await server.sql('vacuum analyze', 'checkpoint')
   const idle = await followedTurn(rig, server, () => pause(IDLE_SECONDS * 1000, 0))
   const ratio = median(turns.followed.map(({ rate }, round) => rate / turns.alone[round]!))
   const of = (field: keyof Turn): number => median(turns.followed.map(turn => turn[field]))
@@ -80,6 +81,8 @@ async function takeTurns(rig: Rig, server: Postgres): Promise<{ followed: Turn[]
     for (const side of sides.reverse()) {
       // Each turn then writes as many whole pages to the log.
       await server.sql('checkpoint')
+      // A follower needs a moment to begin, and the host must be as rested without one.
+      if (side === 'alone') await followedTurn(rig, server, async () => 0)
       const turn = side === 'alone' ? await load() : await followedTurn(rig, server, load)
       if (typeof turn === 'number') turns.alone.push(turn)
       else turns.followed.push(turn)

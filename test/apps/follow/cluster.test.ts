@@ -145,23 +145,25 @@ t.test('a home that lives loses nothing by a restore, and a named point comes al
   await site.row(({ loss, last }) => loss.isLogCurrent && last.generation > 0)
   const { docker } = site.machine(1)
   const stop = docker.stop.bind(docker)
+  let stopping: Promise<void> | undefined
   // These rows come after the point was unpacked.
-  docker.stop = name =>
-    void add(5)
-      .then(() => server.stop())
-      .then(() => stop(name))
+  docker.stop = name => {
+    stopping ??= add(5).then(() => server.stop())
+    void stopping.then(() => stop(name))
+  }
   t.match(await fleetctl('restore -y shop'), /^0 .*PostgreSQL's log then brings/s)
   await start(1)
+  docker.stop = stop
   t.strictSame([await rows(), await server.check()], [30, ''])
   const { last } = await site.row(
     ({ loss, last }) => loss.isLogCurrent && last.cause === 'timer' && last.generation > 2,
   )
   await add(1)
   await caughtUp()
+  await server.kill()
   const answer = await fleetctl(`restore -y shop ${last.number}`)
   t.match(answer, /^0 /)
   t.notMatch(answer, /log/)
-  docker.stop = stop
   await start(1)
   t.equal(await rows(), 30)
 })

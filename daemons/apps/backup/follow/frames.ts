@@ -72,15 +72,15 @@ export function keyFor(password: string, app: string, stream: Stream): Buffer {
   return Buffer.from(hkdfSync('sha256', password, encodeStream(stream), `log of ${app}`, 32))
 }
 
-/** `seal` encrypts a frame. The nonce must be random. */
-export function seal({ from, end, time, begun, log }: Frame, key: Buffer, nonce: Buffer): Buffer {
+/** `seal` encrypts a frame. The nonce must be random. The parts are not joined, which would copy the log. */
+export function seal({ from, end, time, begun, log }: Frame, key: Buffer, nonce: Buffer): Buffer[] {
   const [length, numbers] = [Buffer.alloc(LENGTH_BYTES), Buffer.alloc(NUMBERS_BYTES)]
   for (const [at, number] of [from.at, from.last, from.crc, end, time, begun].entries())
     numbers.writeDoubleLE(number, 8 * at)
   length.writeUInt32LE(NONCE_BYTES + NUMBERS_BYTES + log.length + TAG_BYTES)
   const cipher = createCipheriv(CIPHER, key, nonce)
-  const sealed = [cipher.update(numbers), cipher.update(log), cipher.final()]
-  return Buffer.concat([length, nonce, ...sealed, cipher.getAuthTag()])
+  const [head, body] = [Buffer.concat([length, nonce, cipher.update(numbers)]), cipher.update(log)]
+  return [head, body, Buffer.concat([cipher.final(), cipher.getAuthTag()])]
 }
 
 /** `unseal` returns undefined for a frame that is damaged, or has another key. */

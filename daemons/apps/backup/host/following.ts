@@ -87,9 +87,30 @@ export class Following {
   async #tend(job: Job): Promise<void> {
     const { name, head } = job
     const { on, generation, isDirect, home } = this.#recordOf(name)!
-    // A transfer raises the generation, and the streams of the point that it restores must go on until the services stop.
-    if (head.transfer !== undefined || generation < (head.generation ?? 0)) return
-    const aim = JSON.stringify([on, isDirect, generation, this.#context.records.get('settings')?.password])
+    const lack =
+      on === undefined
+        ? `it has no point yet. fleetctl backup ${name} makes one`
+        : isDirect || on.id === home.id
+          ? 'no other machine takes its backups'
+          : undefined
+    try {
+      // A transfer raises the generation, and the streams of the point that it restores must go on until the services stop.
+      if (head.transfer === undefined && generation >= (head.generation ?? 0))
+        await this.#fit(job, lack === undefined)
+    } finally {
+      const app = this.#apps.get(name)
+      const why = lack ?? `the app has more than ${DATABASES_MAX} databases`
+      const describe = (place: string): FollowedDatabase =>
+        app!.followers.has(place) ? this.#describe(name, app!, place) : { place, state: 'refused', why }
+      await this.#note(name, app?.search && app.places.slice(0, DATABASES_MAX + 1).map(describe))
+    }
+  }
+
+  /** `#fit` gives each database a follower that sends to the present backup machine. */
+  async #fit(job: Job, hasTarget: boolean): Promise<void> {
+    const { name } = job
+    const { on, generation } = this.#recordOf(name)!
+    const aim = JSON.stringify([on, hasTarget, generation, this.#context.records.get('settings')?.password])
     if (this.#apps.get(name)?.aim !== aim) await this.#end(name)
     const files = { paths: new Map(), mounts: [] }
     const app = this.#apps.getOrInsert(name, {
@@ -100,25 +121,10 @@ export class Following {
       waits: new Map(),
     })
     await this.#search(job, app)
-    const lack =
-      on === undefined
-        ? `it has no point yet. fleetctl backup ${name} makes one`
-        : isDirect || on.id === home.id
-          ? 'no other machine takes its backups'
-          : undefined
+    const wanted = hasTarget ? app.places.slice(0, DATABASES_MAX) : []
     for (const [place, follower] of app.followers)
-      if (!app.places.includes(place) && app.followers.delete(place)) await follower.stop()
-    for (const place of lack === undefined ? app.places.slice(0, DATABASES_MAX) : [])
-      app.followers.getOrInsertComputed(place, () => this.#start(name, app, place))
-    const why = lack ?? `the app has more than ${DATABASES_MAX} databases`
-    await this.#note(
-      name,
-      app.places
-        .slice(0, DATABASES_MAX + 1)
-        .map(place =>
-          app.followers.has(place) ? this.#describe(name, app, place) : { place, state: 'refused', why },
-        ),
-    )
+      if (!wanted.includes(place) && app.followers.delete(place)) await follower.stop()
+    for (const place of wanted) app.followers.getOrInsertComputed(place, () => this.#start(name, app, place))
     this.#askForPoint(job, app)
   }
 

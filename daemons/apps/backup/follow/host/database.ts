@@ -34,21 +34,23 @@ export interface Database extends AsyncDisposable {
 }
 
 /** `findDatabases` returns the places that look like a folder of PostgreSQL. */
-export async function findDatabases({ paths }: Pick<AppFiles, 'paths'>): Promise<string[]> {
-  const places: string[] = []
-  for (const [key, top] of paths) {
-    const queue: string[][] = [[]]
-    for (const names of queue) {
-      await using folder = await Folder.open(top, names)
+export async function findDatabases(files: AppFiles): Promise<string[]> {
+  const places = new Set<string>()
+  // A mount may lie within a datum that has too many folders to be searched.
+  for (const top of new Set([...files.paths.keys(), ...files.mounts.map(({ key }) => key)])) {
+    const queue = [{ place: top, depth: 0 }]
+    for (const { place, depth } of queue) {
+      await using folder = await openPlace(files, place)
       const entries = (await folder?.entries(SEARCHED_ENTRIES_MAX)) ?? []
       if (['PG_VERSION', 'global', 'pg_wal'].every(wanted => entries.some(({ name }) => name === wanted)))
-        places.push([key, ...names].join('/'))
-      else if (names.length < DEPTH_MAX)
+        places.add(place)
+      else if (depth < DEPTH_MAX)
         for (const { name, isFolder } of entries)
-          if (isFolder && queue.length < SEARCHED_FOLDERS_MAX) queue.push([...names, name])
+          if (isFolder && queue.length < SEARCHED_FOLDERS_MAX)
+            queue.push({ place: `${place}/${name}`, depth: depth + 1 })
     }
   }
-  return places.sort()
+  return [...places].sort()
 }
 
 /** `openDatabase` refuses a database whose log cannot bring a point up to date. @throws UserError with the reason */
@@ -95,7 +97,8 @@ async function requireTablespaces(view: AppFiles, place: string, folder: Folder)
   }
 }
 
-async function openPlace({ paths }: AppFiles, place: string): Promise<Folder | undefined> {
+/** `openPlace` returns undefined unless the place is a folder within the app's data, reached without a link. */
+export async function openPlace({ paths }: AppFiles, place: string): Promise<Folder | undefined> {
   const split = splitPlace(paths.keys(), place)
   return split && (await Folder.open(paths.get(split.key)!, split.names))
 }

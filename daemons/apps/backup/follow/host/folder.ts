@@ -5,7 +5,8 @@ import { isAbsent, unlessAbsent } from '#lib/host/files.ts'
 
 /** Linux's O_PATH, which Node does not name. It finds a file without opening it. */
 const O_PATH = 0o10000000
-const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants
+const NAME_BYTES_MAX = 255
+const { O_CREAT, O_DIRECTORY, O_EXCL, O_NOATIME, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants
 
 /**
  * `Folder` is an open folder that a container can write, and so may change between any two calls. Each name is looked
@@ -34,7 +35,7 @@ export class Folder {
   }
 
   async folder(name: string): Promise<Folder | undefined> {
-    if (name === '..') return undefined
+    if (name === '..' || Buffer.byteLength(name) > NAME_BYTES_MAX) return undefined
     const handle = await unlessAbsent(open(this.#pathOf(name), O_RDONLY | O_DIRECTORY | O_NOFOLLOW))
     return handle && new Folder(handle)
   }
@@ -44,7 +45,10 @@ export class Folder {
     await using found = await unlessAbsent(open(this.#pathOf(name), O_PATH | O_NOFOLLOW))
     if (!(await found?.stat())?.isFile()) return undefined
     // Without O_NONBLOCK, the owner could hold the call up by a lease.
-    return await open(`/proc/self/fd/${found!.fd}`, (mode === 'read' ? O_RDONLY : O_RDWR) | O_NONBLOCK)
+    return await open(
+      `/proc/self/fd/${found!.fd}`,
+      (mode === 'read' ? O_RDONLY | O_NOATIME : O_RDWR) | O_NONBLOCK,
+    )
   }
 
   /** Makes an empty file with the owner and mode of another. It returns undefined if the name is taken. */

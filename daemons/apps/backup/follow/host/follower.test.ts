@@ -381,6 +381,18 @@ t.test('databases are found in the layouts of images, and each that cannot be fo
   t.strictSame(openFilesBelow(top), [])
 })
 
+t.test('a record that is too long for a frame ends the stream, and the next begins behind it', async t => {
+  await using rig = await Rig.open()
+  const database = new FakeDatabase(`${rig.folder}/data`, new FakeLog(18))
+  rig.follow(filesOf(database.folder))
+  await rig.caughtUp()
+  database.log.add(Buffer.alloc(16 << 20))
+  database.checkpoint()
+  await until(() => rig.breaks.length > 0)
+  await rig.caughtUp()
+  t.strictSame(rig.breaks, ['its log has a record of over 16 MiB'])
+})
+
 t.test('deleted files are held only up to a bound', async t => {
   await using rig = await Rig.open()
   const database = new FakeDatabase(`${rig.folder}/data`)

@@ -10,8 +10,8 @@ import type { Folder } from './folder.ts'
 /** A file that PostgreSQL has deleted keeps its room while it is open. They get this much, or a part of what is free. */
 const DELETED_BYTES_MAX = 512 << 20
 const DELETED_PART_MAX = 0.25
-/** Each read that does not reach the end of the log is followed by one that is so many times as long. */
-const GROWTH = 8
+/** A poll reads one page, and then this much at a time. What lies beyond the end of the log is read in vain. */
+const STEP_BYTES = 256 << 10
 /** File times may be this coarse, so a second change soon after the first can leave them as they are. */
 const FILE_TIME_SLACK_MS = 1_100
 
@@ -30,6 +30,8 @@ export interface Batch {
 export class Segments {
   readonly #wal: Folder
   readonly #geometry: Geometry
+  /** A new one for each poll would keep the garbage collector busy. It takes memory only as far as it is used. */
+  readonly #buffer = Buffer.allocUnsafeSlow(BATCH_BYTES + 2 * STEP_BYTES)
   readonly #named = new Map<string, FileHandle>()
   /** The files whose names are gone. */
   readonly #nameless = new Set<FileHandle>()
@@ -62,31 +64,33 @@ export class Segments {
       throw new UserError('its log was deleted before it was sent')
   }
 
-  /** Reads the whole records from a cursor on, up to about `BATCH_BYTES`. @throws UserError */
+  /** Reads the whole records from a cursor on, up to about `BATCH_BYTES`. The next call overwrites them. @throws UserError */
   async batch(from: Cursor): Promise<Batch> {
-    const parts: Buffer[] = []
-    let [cursor, size] = [from, this.#geometry.pageBytes]
+    let [buffer, filled, cursor, step] = [this.#buffer, 0, from, this.#geometry.pageBytes]
     for (;;) {
-      const bytes = await this.#read(cursor.at, size)
-      const scanned = scan(bytes, cursor, this.#geometry)
-      const { length, cursor: next } = scanned.before ?? scanned
-      parts.push(bytes.subarray(0, length))
-      cursor = next
-      const done = (stop: Batch['stop']): Batch => ({ log: Buffer.concat(parts), cursor, stop })
+      if (filled + step > buffer.length) buffer = Buffer.concat([buffer], filled + step)
+      const count = await this.#read(buffer.subarray(filled, filled + step), from.at + filled, cursor.at)
+      filled += count
+      const scanned = scan(buffer.subarray(cursor.at - from.at, filled), cursor, this.#geometry)
+      const length = cursor.at - from.at + (scanned.before ?? scanned).length
+      cursor = (scanned.before ?? scanned).cursor
+      const done = (stop: Batch['stop']): Batch => ({ log: buffer.subarray(0, length), cursor, stop })
       if (scanned.stop === 'tablespace') return { ...done('tablespace'), beyond: scanned.cursor }
-      if (scanned.stop === 'end' || (scanned.stop === 'short' && bytes.length < size)) return done('end')
-      if (scanned.stop === 'switch' || cursor.at - from.at >= BATCH_BYTES) return done('more')
-      if (length === 0 && size === RECORD_BYTES_MAX)
+      if (scanned.stop === 'end' || (scanned.stop === 'short' && count < step)) return done('end')
+      if (scanned.stop === 'switch' || length >= BATCH_BYTES) return done('more')
+      const partial = filled - length
+      if (partial >= RECORD_BYTES_MAX)
         throw new UserError(`its log has a record of over ${RECORD_BYTES_MAX >> 20} MiB`)
-      size = Math.min(size * GROWTH, length === 0 ? RECORD_BYTES_MAX : BATCH_BYTES)
+      // A long record is checked anew after each read, so the reads grow with it.
+      step = Math.min(Math.max(STEP_BYTES, partial), RECORD_BYTES_MAX - partial)
     }
   }
 
   /** Tells by one read that no record follows a cursor. */
   async endsAt(cursor: Cursor): Promise<boolean> {
-    const bytes = await this.#read(cursor.at, this.#geometry.pageBytes)
-    const { length, stop } = scan(bytes, cursor, this.#geometry)
-    return length === 0 && (stop === 'end' || bytes.length === 0)
+    const count = await this.#read(this.#buffer.subarray(0, this.#geometry.pageBytes), cursor.at, cursor.at)
+    const { length, stop } = scan(this.#buffer.subarray(0, count), cursor, this.#geometry)
+    return length === 0 && (stop === 'end' || count === 0)
   }
 
   /** Finds the end of the log as recovery would, from the last checkpoint on. @throws UserError */
@@ -122,20 +126,19 @@ export class Segments {
     }
   }
 
-  /** `#read` returns fewer bytes where no file has the rest. */
-  async #read(at: number, size: number): Promise<Buffer> {
+  /** `#read` fills `bytes` with the log from `at` on, as far as files have it. All before `readerAt` is passed. */
+  async #read(bytes: Buffer, at: number, readerAt: number): Promise<number> {
     const { segmentBytes } = this.#geometry
-    const bytes = Buffer.allocUnsafe(size)
     let done = 0
-    while (done < size) {
+    while (done < bytes.length) {
       const offset = (at + done) % segmentBytes
-      const part = bytes.subarray(done, Math.min(size, done + segmentBytes - offset))
-      const file = await this.#fileAt(at + done - offset, at)
+      const part = bytes.subarray(done, done + segmentBytes - offset)
+      const file = await this.#fileAt(at + done - offset, readerAt)
       const count = file === undefined ? 0 : await readUpTo(file, part, offset)
       done += count
       if (count < part.length) break
     }
-    return bytes.subarray(0, done)
+    return done
   }
 
   async #fileAt(start: number, readerAt: number): Promise<FileHandle | undefined> {

@@ -23,7 +23,7 @@ export interface Target {
   password: string
 }
 
-type Sent = Pick<Frame, 'end' | 'time'> & { sealed: Buffer }
+type Sent = Pick<Frame, 'end' | 'time'> & { sealed: Buffer[]; bytes: number }
 
 /**
  * `Sender` brings the frames of one stream to the backup machine's disk. They go up in the body of one request, and
@@ -60,14 +60,14 @@ export class Sender {
 
   /** The caller is to send no more for now. */
   get isFull(): boolean {
-    const bytes = this.#waiting.reduce((sum, { sealed }) => sum + sealed.length, 0)
+    const bytes = this.#waiting.reduce((sum, one) => sum + one.bytes, 0)
     return bytes >= WINDOW.bytes || this.#waiting.length >= WINDOW.frames
   }
 
   send(frame: Frame): void {
     const sealed = seal(frame, this.#key, randomBytes(NONCE_BYTES))
-    this.#waiting.push({ end: frame.end, time: frame.time, sealed })
-    this.#body?.write(sealed)
+    this.#waiting.push({ end: frame.end, time: frame.time, sealed, bytes: frame.log.length })
+    for (const part of sealed) this.#body?.write(part)
   }
 
   async #run(): Promise<void> {
@@ -93,7 +93,7 @@ export class Sender {
     const [body, closed] = [new PassThrough(), new AbortController()]
     const timer = setTimeout(() => closed.abort(), ANSWER_MS_MAX)
     this.#body = body
-    for (const { sealed } of this.#waiting) body.write(sealed)
+    for (const part of this.#waiting.flatMap(({ sealed }) => sealed)) body.write(part)
     try {
       const signal = AbortSignal.any([this.#ending.signal, closed.signal])
       const input = await open(

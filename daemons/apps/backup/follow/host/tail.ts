@@ -2,7 +2,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { UserError } from '#lib/errors.ts'
 import type { Frame } from '../frames.ts'
 import type { Cursor } from '../wal.ts'
-import { type AppFiles, type Database, openDatabase, readControl } from './database.ts'
+import { type AppFiles, type Database, openDatabase, openPlace, readControl } from './database.ts'
 import { Segments } from './segments.ts'
 
 const PID_FILE = 'postmaster.pid'
@@ -34,12 +34,14 @@ export class Tail {
   /** @throws Stopped, UserError with the reason why it cannot be followed */
   static async open(files: AppFiles, place: string, signal: AbortSignal): Promise<Tail> {
     await using stack = new AsyncDisposableStack()
-    const [database, time] = [stack.use(await openDatabase(files, place)), Date.now()]
-    const pidFile = stack.use(await database.folder.file(PID_FILE))
-    // The state is read after the file is open, or it could be that of the run before.
-    const control = await readControl(database.controlFile)
-    if (pidFile === undefined || control.state !== 'running') throw new Stopped('it does not run')
-    const segments = stack.use(new Segments(database.wal, database.control))
+    await using folder = await openPlace(files, place)
+    // It comes first, so that all else is of this run or a later one, and a leftover of an upgrade is not judged.
+    const pidFile = stack.use(await folder?.file(PID_FILE))
+    if (pidFile === undefined) throw new Stopped('it does not run')
+    const [time, database] = [Date.now(), stack.use(await openDatabase(files, place))]
+    const { control } = database
+    if (control.state !== 'running') throw new Stopped('it does not run')
+    const segments = stack.use(new Segments(database.wal, control))
     const cursor = await segments.end(control, signal)
     return new Tail({ database, segments, pidFile, cursor, time }, stack.move())
   }
@@ -49,7 +51,7 @@ export class Tail {
   }
 
   /**
-   * Returns what has been written since the last call. It is empty if that is nothing.
+   * Returns what has been written since the last call. It is empty if that is nothing. The next call overwrites it.
    *
    * @param begun returns the number of the last point that was begun
    */
