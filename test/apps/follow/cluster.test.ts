@@ -145,15 +145,15 @@ t.test('a home that lives loses nothing by a restore, and a named point comes al
   await site.row(({ loss, last }) => loss.isLogCurrent && last.generation > 0)
   const { docker } = site.machine(1)
   const stop = docker.stop.bind(docker)
-  let stopping: Promise<void> | undefined
-  // These rows come after the point was unpacked.
+  // These rows come after the point was unpacked. The fake systemd does not wait for a container to stop.
   docker.stop = name => {
-    stopping ??= add(5).then(() => server.stop())
-    void stopping.then(() => stop(name))
+    docker.stop = stop
+    server.sqlAtOnce('insert into acks select generate_series(26, 30)')
+    void server.kill()
+    stop(name)
   }
   t.match(await fleetctl('restore -y shop'), /^0 .*PostgreSQL's log then brings/s)
   await start(1)
-  docker.stop = stop
   t.strictSame([await rows(), await server.check()], [30, ''])
   const { last } = await site.row(
     ({ loss, last }) => loss.isLogCurrent && last.cause === 'timer' && last.generation > 2,

@@ -1,6 +1,6 @@
 // A real PostgreSQL in namespaces of its own, as in a container. Its files belong to whoever runs the test.
 
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -75,6 +75,10 @@ export class Postgres {
   async sql(...statements: string[]): Promise<string> {
     const flags = ['-XAtq', '-v', 'ON_ERROR_STOP=1', ...statements.flatMap(one => ['-c', one])]
     return `${await this.run('psql', flags)}`.trim()
+  }
+
+  sqlAtOnce(statement: string): void {
+    execFileSync(`${this.#programs}/psql`, ['-Xqc', statement], { env: this.#env() })
   }
 
   run(program: string, flags: string[]): Promise<Buffer> {

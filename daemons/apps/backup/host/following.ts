@@ -191,7 +191,7 @@ export class Following {
 
   #askForPoint(job: Job, { followers }: Followed): void {
     const { minuteMs } = this.#context
-    const [record, rest, beganAt] = [this.#recordOf(job.name), this.#rests.get(job.name), performance.now()]
+    const [record, rest] = [this.#recordOf(job.name), this.#rests.get(job.name)]
     const isNeeded = followers
       .values()
       .some(
@@ -201,10 +201,18 @@ export class Following {
           state.problem === undefined &&
           needsPoint({ ...state.stream, bytes: state.bytes }, record ?? {}, job.revision.number),
       )
-    if (!isNeeded || beganAt < (rest?.until ?? 0) || !['running', 'failed'].includes(job.head.phase)) return
+    if (
+      !isNeeded ||
+      performance.now() < (rest?.until ?? 0) ||
+      !['running', 'failed'].includes(job.head.phase)
+    )
+      return
     this.#rests.set(job.name, { count: 0, until: Number.POSITIVE_INFINITY })
-    const end = (): void =>
-      void this.#rests.set(job.name, restAfter(rest, beganAt, performance.now(), minuteMs))
+    const end = (): void => {
+      // The wait for the points of other apps does not count.
+      const [now, { tookMs = 0 } = {}] = [performance.now(), this.#recordOf(job.name)]
+      this.#rests.set(job.name, restAfter(rest, now - tookMs, now, minuteMs))
+    }
     // The maker records and logs a failure.
     void this.#maker.point(job, { cause: 'timer' }).then(end, end)
   }
