@@ -11,8 +11,7 @@ import { volume } from '../../lib/apps/revisions.ts'
 import { BackupCluster } from '../lib/backup-cluster.ts'
 import { initdb, NO_POSTGRES, Postgres, programsOf } from './postgres.ts'
 
-/** Each test goes on from the one before. */
-const long = () => ({ timeout: 600_000, bail: true })
+const LONG = { timeout: 600_000 }
 const WAIT_MS_MAX = 120_000
 
 const programs = await programsOf(15)
@@ -49,7 +48,7 @@ async function caughtUp(): Promise<void> {
   }, WAIT_MS_MAX)
 }
 
-t.test('--follow makes a point, and the log follows it, encrypted', long(), async t => {
+t.test('--follow makes a point, and the log follows it, encrypted', LONG, async t => {
   await laptop.write({ db: { volumes: [volume('db', '/var/lib/postgresql')] } })
   t.match(await fleetctl('backups --on core-03 --every 168h'), /^0 /)
   t.match(await fleetctl('deploy -y --home core-02'), /^0 /)
@@ -80,7 +79,7 @@ t.test('--follow makes a point, and the log follows it, encrypted', long(), asyn
   )
 })
 
-t.test('the weekly test starts the service on the point with its log', long(), async t => {
+t.test('the weekly test starts the service on the point with its log', LONG, async t => {
   const [{ docker, root }, { last }, copy] = [site.machine(3), await site.row(), `${laptop.folder}/tested`]
   docker.onStart = name => {
     cpSync(root + docker.containers.get(name).request.HostConfig.Mounts[0].Source, copy, { recursive: true })
@@ -95,7 +94,7 @@ t.test('the weekly test starts the service on the point with its log', long(), a
   t.match(await fleetctl('backups shop'), /\ntested: point \d+ with PostgreSQL's log, .*db passed\n/)
 })
 
-t.test('a backup machine that is away is a warning, and gets all when it returns', long(), async t => {
+t.test('a backup machine that is away is a warning, and gets all when it returns', LONG, async t => {
   const { last } = await site.row()
   await cluster.killAppd(site.machine(3))
   await add(10)
@@ -106,7 +105,7 @@ t.test('a backup machine that is away is a warning, and gets all when it returns
   t.strictSame((await site.row(({ loss }) => loss.isLogCurrent)).last, last, 'without a new point')
 })
 
-t.test('a database that starts again gets a new point, and an old plan is refused', long(), async t => {
+t.test('a database that starts again gets a new point, and an old plan is refused', LONG, async t => {
   const { order } = await call(firstPeer(), '/v1/backups/apps/shop/restore', {})
   const [{ last }, [stream]] = [await site.row(), await namesIn(`${logsOn(3)}/shop`)]
   await server.kill()
@@ -123,7 +122,7 @@ t.test('a database that starts again gets a new point, and an old plan is refuse
   )
 })
 
-t.test('a dead home is restored with its last rows, on a machine that has no log', long(), async t => {
+t.test('a dead home is restored with its last rows, on a machine that has no log', LONG, async t => {
   await writeFile(`${site.volume(2)}/upload`, 'after the point')
   await add(5)
   await caughtUp()
@@ -141,7 +140,7 @@ t.test('a dead home is restored with its last rows, on a machine that has no log
   t.strictSame([await rows(), await server.check(), await namesIn(site.volume(1))], [25, '', ['18']])
 })
 
-t.test('a home that lives loses nothing by a restore, and a named point comes alone', long(), async t => {
+t.test('a home that lives loses nothing by a restore, and a named point comes alone', LONG, async t => {
   await site.row(({ loss, last }) => loss.isLogCurrent && last.generation > 0)
   const { docker } = site.machine(1)
   const stop = docker.stop.bind(docker)
@@ -168,7 +167,7 @@ t.test('a home that lives loses nothing by a restore, and a named point comes al
   t.equal(await rows(), 30)
 })
 
-t.test('the log goes with the backup machine, and with the points', long(), async t => {
+t.test('the log goes with the backup machine, and with the points', LONG, async t => {
   await site.bringBack(2)
   t.match(await fleetctl('backups shop --on core-02'), /^0 /)
   await until(async () => /^0 .*is on core-02/s.test(await fleetctl('backup shop')), WAIT_MS_MAX)

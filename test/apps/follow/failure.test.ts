@@ -18,7 +18,7 @@ const databases: FakeDatabase[] = []
 const browser = await openBrowser()
 t.teardown(() => browser?.close())
 
-t.test('each database is followed by itself', { bail: true }, async t => {
+t.test('each database is followed by itself', async t => {
   await laptop.write({ db: { volumes: [volume('db', '/data')] } })
   t.match(await fleetctl('deploy -y --home core-01'), /^0 /)
   for (const name of ['first', 'second']) databases.push(new FakeDatabase(`${site.volume(1)}/${name}`))
