@@ -1,10 +1,10 @@
 import { edits, type Mistake } from '../lib/planted/bug.ts'
 
 const FOLLOW = 'daemons/apps/backup/follow'
-const [READER, HOST] = ['wal', 'host/follower']
+const [READER, HOST] = ['test/apps/follow/wal', 'test/apps/follow/follower']
 
 function mistake(name: string, file: string, test: string, from: string, to: string): Mistake {
-  return { name, test: `${FOLLOW}/${test}.test.ts`, edits: edits(`${FOLLOW}/${file}.ts`, [from, to]) }
+  return { name, test: `${test}.test.ts`, edits: edits(`${FOLLOW}/${file}.ts`, [from, to]) }
 }
 
 /** Mistakes that lose PostgreSQL's log, lay a wrong one over a point, or let a container reach the machine. */
@@ -46,7 +46,7 @@ export const FOLLOW_LOSSES: readonly Mistake[] = [
   mistake(
     'a frame is acknowledged before it is on disk',
     'host/appender',
-    'host/appender',
+    `${FOLLOW}/host/appender`,
     'this.#isDirty ? frames : this.#frames',
     'this.#frames',
   ),

@@ -273,6 +273,8 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/failover.test.ts', needs: 'processes', tier: 'long', seconds: 200, of: APPS },
   { path: 'test/apps/backup-cost.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/backup-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
+  { path: 'test/apps/follow/wal.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
+  { path: 'test/apps/follow/follower.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   ...LONG_BACKUPS,
   { path: 'test/apps/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/pages.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },

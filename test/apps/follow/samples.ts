@@ -1,4 +1,4 @@
-// Writes test/fixtures/postgres-logs.json from real servers. Run it when a version is added.
+// Writes test/fixtures/postgres-logs.json from real servers. Run it when a version is added, and format the file.
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

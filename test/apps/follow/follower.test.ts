@@ -15,13 +15,13 @@ import {
   writeFileSync,
 } from 'node:fs'
 import t, { type Test } from 'tap'
-import { BASE, controlOf, FakeDatabase, FakeLog, GEOMETRY } from '../../../../../test/apps/follow/fake.ts'
-import { filesOf, PLACE, Rig } from '../../../../../test/apps/follow/rig.ts'
-import { until } from '../../../../../test/fleet/lib/live.ts'
-import { Random } from '../../../../../test/lib/random.ts'
-import type { Cursor } from '../wal.ts'
-import { findDatabases, openDatabase } from './database.ts'
-import { Segments } from './segments.ts'
+import { findDatabases, openDatabase } from '../../../daemons/apps/backup/follow/host/database.ts'
+import { Segments } from '../../../daemons/apps/backup/follow/host/segments.ts'
+import type { Cursor } from '../../../daemons/apps/backup/follow/wal.ts'
+import { until } from '../../fleet/lib/live.ts'
+import { Random } from '../../lib/random.ts'
+import { BASE, controlOf, FakeDatabase, FakeLog, GEOMETRY } from './fake.ts'
+import { filesOf, PLACE, Rig } from './rig.ts'
 
 t.jobs = 16
 

@@ -3,15 +3,15 @@
 import { readFile } from 'node:fs/promises'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
-import { BASE, controlOf, FakeLog, GEOMETRY } from '../../../../test/apps/follow/fake.ts'
-import { Random } from '../../../../test/lib/random.ts'
-import { type Control, parseControl } from './control.ts'
-import { type Cursor, scan, segmentName } from './wal.ts'
+import { type Control, parseControl } from '../../../daemons/apps/backup/follow/control.ts'
+import { type Cursor, scan, segmentName } from '../../../daemons/apps/backup/follow/wal.ts'
+import { Random } from '../../lib/random.ts'
+import { BASE, controlOf, FakeLog, GEOMETRY } from './fake.ts'
 
 const ROUNDS = Number(process.env.ORLOP_FUZZ_ROUNDS ?? 10_000)
 const random = new Random(Number(process.env.ORLOP_SEED ?? 1))
 const { pageBytes, segmentBytes } = GEOMETRY
-const SAMPLES = new URL('../../../../test/fixtures/postgres-logs.json', import.meta.url)
+const SAMPLES = new URL('../../fixtures/postgres-logs.json', import.meta.url)
 
 /** Each has a pg_control, the log from its checkpoint on, and where pg_waldump has found records in that. */
 const samples = JSON.parse(await readFile(SAMPLES, 'utf8')).map(({ version, control, log, starts }) => ({
