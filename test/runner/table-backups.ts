@@ -1,7 +1,7 @@
 import { APPS, type Listed } from './listed.ts'
 
-/** The long proofs of backups that boot no machine. */
-export const LONG_BACKUPS: readonly Listed[] = [
+/** The long proofs of backups that boot no machine, and the tests of PostgreSQL's log. */
+export const BACKUPS: readonly Listed[] = [
   ...Object.entries({
     'sim-long': 500,
     offsite: 170,
@@ -20,6 +20,8 @@ export const LONG_BACKUPS: readonly Listed[] = [
       of: APPS,
     }),
   ),
+  { path: 'test/apps/follow/wal.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
+  { path: 'test/apps/follow/follower.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   { path: 'test/apps/follow/kills.test.ts', needs: 'processes', tier: 'long', seconds: 900, of: APPS },
   { path: 'test/apps/follow/', needs: 'processes', tier: 'long', seconds: 300, of: APPS },
 ]

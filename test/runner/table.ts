@@ -1,5 +1,5 @@
 import { APPS, DOWNLOADS, FLEET, HOST, IMAGE, KEYS, KITS, type Listed, MESH, STORE, V3 } from './listed.ts'
-import { LONG_BACKUPS } from './table-backups.ts'
+import { BACKUPS } from './table-backups.ts'
 import { ON_MACHINES } from './table-machines.ts'
 import { SLOW } from './table-slow.ts'
 
@@ -273,9 +273,7 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/failover.test.ts', needs: 'processes', tier: 'long', seconds: 200, of: APPS },
   { path: 'test/apps/backup-cost.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/backup-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
-  { path: 'test/apps/follow/wal.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
-  { path: 'test/apps/follow/follower.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
-  ...LONG_BACKUPS,
+  ...BACKUPS,
   { path: 'test/apps/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/pages.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
   { path: 'test/apps/cut.test.ts', needs: 'processes', tier: 'ci', seconds: 40, of: [...APPS, ...MESH] },
