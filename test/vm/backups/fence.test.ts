@@ -43,7 +43,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       .map(Number)
       .filter(at => at >= since)
   const untilFrozen = async (state: 0 | 1, app = 'shop') => {
-    const file = `/sys/fs/cgroup/*/docker-$(cat /run/apps/.fence/${app}.containers | tail -n 1).scope/cgroup.freeze`
+    const file = `/sys/fs/cgroup/*/*/docker-$(tail -n 1 /run/apps/.fence/${app}.containers).scope/cgroup.freeze`
     const said = await lab.script(
       HOME,
       `for i in $(seq 150); do grep -qx ${state} ${file} && echo so && exit; sleep 2; done; grep . ${file}`,
@@ -74,7 +74,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
         await lab.write({ [`${app}/compose.yaml`]: TICKING })
         t.match(await lab.shown('deploy', '--yes', '--home', HOME, `${app}/compose.yaml`), /^0 /)
       }
-      t.match(await lab.shown('backups', 'shop', '--failover', '5m'), /^0 /)
+      t.match(await lab.shown('backups', 'shop', '--failover', '10m'), /^0 /)
       await untilReady()
       t.strictSame(await lab.lines('echo $(hostname) $(systemctl is-active orlop-fence)'), [
         'core-01 inactive',
