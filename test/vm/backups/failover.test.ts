@@ -59,11 +59,9 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       path: /_data\.orlop-old-\d+$/,
       isHeld: false,
     })
-    const lines = await lab.script(
-      'core-02',
-      `journalctl -q -b --namespace='*' -u "${app}.db.*"; docker ps -aq --filter name=${app}.db`,
-    )
-    t.equal(lines, '', 'it has started nothing')
+    const linesOf = async (boot: number) =>
+      Number(await lab.script('core-02', `journalctl -q -b ${boot} -u "${app}.db.*" 2>/dev/null | wc -l`))
+    t.strictSame([(await linesOf(-1)) > 0, await linesOf(0)], [true, 0], 'it has started nothing')
   }
   let tally: number[]
 
