@@ -82,7 +82,8 @@ export class Postgres {
   }
 
   run(program: string, flags: string[]): Promise<Buffer> {
-    return runTool(`${this.#programs}/${program}`, flags, { env: this.#env() })
+    // Linux shares a busy processor between sessions, so in this one a client would compete with the follower alone.
+    return runTool('setsid', ['--wait', `${this.#programs}/${program}`, ...flags], { env: this.#env() })
   }
 
   /** Starts a client that ends with the server. */

@@ -22,8 +22,8 @@ const samples = JSON.parse(await readFile(SAMPLES, 'utf8')).map(({ version, cont
 }))
 
 /** Returns a log that crosses into its second segment, from one of its records on. */
-function piece() {
-  const log = new FakeLog()
+function piece(base = BASE) {
+  const log = new FakeLog(2, base)
   log.add(Buffer.alloc(Math.floor((segmentBytes - 6 * pageBytes) * (1 - 24 / pageBytes))))
   log.fill(random, 40)
   const cursors = log.cursors.slice(1)
@@ -132,7 +132,8 @@ t.test('pages and records of another log end it', async t => {
 
 t.test('fuzzed: all that passes is what was written, and all before the damage passes', async t => {
   const cases = [
-    ...Array.from({ length: 8 }, () => ({ ...piece(), geometry: GEOMETRY })),
+    // Each has its own positions: at the same ones, the bytes of another would be a valid log.
+    ...Array.from({ length: 8 }, (_, at) => ({ ...piece(BASE + 2 * at * segmentBytes), geometry: GEOMETRY })),
     ...samples.map(({ control, log }) => {
       const geometry = parseControl(control) as Control
       const cursors = cursorsIn(log, { at: geometry.checkpoint, last: 0, crc: 0 }, geometry).slice(0, -1)
