@@ -393,6 +393,14 @@ t.test('a record that is too long for a frame ends the stream, and the next begi
   t.strictSame(rig.breaks, ['its log has a record of over 16 MiB'])
 })
 
+t.test('a checkpoint on a page with another address is not believed', async t => {
+  await using rig = await Rig.open()
+  const database = new FakeDatabase(`${rig.folder}/data`)
+  const path = database.segment(0)
+  writeFileSync(path, readFileSync(path).fill(0, 8, 16))
+  await t.rejects(endOf(database.folder), /its log lacks the last checkpoint/)
+})
+
 t.test('deleted files are held only up to a bound', async t => {
   await using rig = await Rig.open()
   const database = new FakeDatabase(`${rig.folder}/data`)

@@ -136,8 +136,9 @@ t.test('fuzzed: all that passes is what was written, and all before the damage p
     ...Array.from({ length: 8 }, (_, at) => ({ ...piece(BASE + 2 * at * segmentBytes), geometry: GEOMETRY })),
     ...samples.map(({ control, log }) => {
       const geometry = parseControl(control) as Control
-      const cursors = cursorsIn(log, { at: geometry.checkpoint, last: 0, crc: 0 }, geometry).slice(0, -1)
-      return { cursors, bytes: log.subarray(0, cursors.at(-1).at - cursors[0].at), geometry }
+      const cursors = cursorsIn(log, { at: geometry.checkpoint, last: 0, crc: 0 }, geometry).slice(1, -1)
+      const [from, to] = [cursors[0], cursors.at(-1)].map(({ at }) => at - geometry.checkpoint)
+      return { cursors, bytes: log.subarray(from, to), geometry }
     }),
   ].map(one => ({ ...one, isFree: freeBytes(one.cursors, one.bytes, one.geometry) }))
   const [wrong, stopped] = [[] as string[], new Set<string>()]

@@ -96,7 +96,14 @@ export class Segments {
   /** Finds the end of the log as recovery would, from the last checkpoint on. @throws UserError */
   async end({ checkpoint }: Control, signal?: AbortSignal): Promise<Cursor> {
     let cursor = { at: checkpoint, last: 0, crc: 0 }
-    for (let isAtEnd = false; !isAtEnd; signal?.throwIfAborted()) {
+    // No link vouches for the first record, so only its page's address tells it from one of the file's former life.
+    const page = checkpoint - (checkpoint % this.#geometry.pageBytes)
+    const count = await this.#read(this.#buffer.subarray(0, PAGE_HEADER_BYTES), page, page)
+    for (
+      let isAtEnd = addressOf(this.#buffer.subarray(0, count)) !== page;
+      !isAtEnd;
+      signal?.throwIfAborted()
+    ) {
       const batch = await this.batch(cursor)
       cursor = batch.beyond ?? batch.cursor
       isAtEnd = batch.stop === 'end'
