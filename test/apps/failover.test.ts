@@ -1,6 +1,6 @@
 // Failover with the real fleetctl, appd, fleet, etcd, restic and fence. Docker, systemd and the cgroups are fakes.
 
-import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import t from 'tap'
 import { isThere } from '#lib/host/files.ts'
 import { until } from '../fleet/lib/live.ts'
@@ -124,7 +124,8 @@ t.test(
       /^shop: db is down\. It does not fail over, because it needs 4.0 GB of memory, and core-03 has 2.0 GB free\. Its last backup is of .*: fleetctl restore shop$/,
     ])
     t.strictSame([messages().length, (await shop()).generation], [1, undefined])
-    t.match(await fleetctl('backups shop --failover 4m'), /^1.*--failover needs 3 machines, and 2 are up/s)
+    t.match(await fleetctl('backups --failover 4m'), /^1.*--failover needs 3 machines, and 2 are up/s)
+    t.match(await fleetctl('backups shop --failover 3m'), /^0/, 'but a wait can be changed')
     await site.bringBack(2)
     await rm(`${site.machine(3).root}/proc/meminfo`)
     await untilShop(isReady)
@@ -170,8 +171,14 @@ t.test('the old home returns, starts nothing, and keeps its data', LONG, async t
   )
 })
 
-t.test('the app can move back to its fenced former home', LONG, async t => {
-  t.match(await fleetctl('move --yes shop core-02'), /^0.*db: healthy on core-02/s)
+t.test("the manual's way back to the old home's last writes", LONG, async t => {
+  t.match(await fleetctl('restore --yes shop --home core-02'), /^0.*db: healthy on core-02/s)
+  t.match(await fleetctl('stop shop'), /^0/)
+  await rename(site.volume(2), `${site.volume(2)}.point`)
+  await rename(`${site.volume(2)}.orlop-old-1`, site.volume(2))
+  t.match(await fleetctl('start shop'), /^0/)
+  t.match(await fleetctl('backup shop'), /^0/)
+  t.strictSame([await site.read(2), databaseOn(2) !== undefined], ['rows 1 to 12', true])
   await until(() => isThere(`${site.machine(2).root}/run/apps/.fence/shop.permit`), WAIT_MS_MAX)
 })
 
@@ -200,3 +207,21 @@ t.test('off ends the fence', LONG, async t => {
     [false, false],
   )
 })
+
+t.test(
+  'an app that is deleted and deployed again does not fail over to the points of the former',
+  LONG,
+  async t => {
+    await fleetctl('backups shop --every 168h')
+    t.match(await fleetctl('undeploy --yes --delete-data shop'), /^0/)
+    for (const colour of ['red', 'blue']) {
+      await write({ environment: { COLOUR: colour } })
+      t.match(await fleetctl('deploy --yes --no-backup --home core-02'), /^0/)
+    }
+    const { last } = await site.row()
+    t.equal(last.revision, (await shop()).good, 'the numbers are the same')
+    t.match(await fleetctl('backups shop --failover 3m'), /^0/)
+    await untilShop(isReady)
+    t.ok((await site.row()).last.number > last.number)
+  },
+)

@@ -24,7 +24,7 @@ export const FAILOVER_LOSSES: readonly Mistake[] = [
     'fits)?.homes',
     'fits)?.homes ?? {}',
   ),
-  mistake('failoverUndoesDeploy', JUDGE, 'last.revision !== head.good', 'false'),
+  mistake('failoverUndoesDeploy', JUDGE, '!isPointCurrent', 'false'),
   mistake('overduePointRestored', JUDGE, 'now - silentMs >= overdueAt', 'false'),
   mistake(
     'returningHomeSaves',

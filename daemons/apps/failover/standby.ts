@@ -44,7 +44,7 @@ export interface StandbyOptions extends Shared {
   facts(
     app: AppState,
     isLate: boolean,
-  ): Promise<Pick<Scene, 'waitMs' | 'isRestarting' | 'isStopped' | 'freeBytes' | 'backup' | 'now'>>
+  ): Promise<Omit<Scene, 'head' | 'lease' | 'silentMs' | 'quorumMs' | 'minuteMs'>>
   trial(app: AppState, lease: HomeLease): Promise<Trial>
   report(readiness: Readiness): Promise<void>
 }

@@ -22,16 +22,17 @@ export function failoverTroubles({ name, phase, home, failover }: AppBody): Trou
   ]
 }
 
-/** `failoverNews` tells of an app that runs again after a failover. One that does not has the trouble of its roll-out. */
+/** `failoverNews` tells of a failover once its roll-out has ended. If that has failed, its own trouble says why. */
 export function failoverNews({ name, phase, failover }: AppBody, now: number): Trouble[] {
   const { last } = failover ?? {}
-  if (last === undefined || phase !== 'running' || Math.abs(now - last.at) > NEWS_MS_MAX) return []
+  if (last === undefined || !['running', 'failed'].includes(phase) || Math.abs(now - last.at) > NEWS_MS_MAX)
+    return []
   const { from, to, at } = last
   return [
     {
       key: `failed over ${name} ${at}`,
       level: 'warn',
-      what: `${name} has failed over from ${from.name} to ${to.name}`,
+      what: `${name} has failed over from ${from.name} to ${to.name}${phase === 'failed' ? ', and does not start there' : ''}`,
       why: `${dataText(last, now)}. Later writes stay on ${from.name}, and are listed if that returns`,
       since: at,
       command: `fleetctl backups ${name}`,

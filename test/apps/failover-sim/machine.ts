@@ -161,6 +161,7 @@ export class Machine {
         waitMs: known.waitMs,
         isRestarting: world.isLocked,
         isStopped: false,
+        isPointCurrent: true,
         freeBytes: undefined,
         backup: { ...SOUND, on: { id: known.on }, last: { generation: head.generation ?? 0, revision: 1 } },
         now: world.calendar,

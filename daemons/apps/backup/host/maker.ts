@@ -1,7 +1,7 @@
 import { placeOf } from '#lib/apps/archive/manifest.ts'
 import { encodeManifest, sentImages } from '#lib/apps/backup/manifest.ts'
 import { tagsOf } from '#lib/apps/backup/points.ts'
-import { type HomeRecord, type Machine, writableOffsite } from '#lib/apps/backup/records.ts'
+import { type HomeRecord, hasPointOf, type Machine, writableOffsite } from '#lib/apps/backup/records.ts'
 import { CROWDED_PART, dueIn, everyOf, isAhead, spareBytes } from '#lib/apps/backup/schedule.ts'
 import { policyOf } from '#lib/apps/backup/settings.ts'
 import type { Point } from '#lib/apps/backup/shapes.ts'
@@ -79,7 +79,7 @@ export class Maker {
         const everyMs = everyOf(policy, record, minuteMs)
         if (everyMs === 0 || !['running', 'failed'].includes(job.head.phase)) continue
         // A failover waits for a point of the revision that runs, since an older one would undo the deploy.
-        const isAwaited = Boolean(policy.failoverMs) && record.last?.revision !== job.revision.number
+        const isAwaited = Boolean(policy.failoverMs) && !hasPointOf(record, job.revision)
         const isUrgent = (isAwaited || this.#isAfterDamage(job.name, record)) && record.failures === 0
         const wasFrozen = this.#frozenInVain.has(job.name)
         waits.set(job, isUrgent ? 0 : dueIn(record, everyMs, minuteMs, Date.now(), wasFrozen))
@@ -181,7 +181,10 @@ export class Maker {
         ),
       )
     const shrunk = shrinkOf(old, sizes ?? {}, Date.now(), minuteMs)
-    await records.put(`home.${job.name}`, defined<HomeRecord>({ ...old, ...made, sizes, shrunk }))
+    await records.put(
+      `home.${job.name}`,
+      defined<HomeRecord>({ ...old, ...made, sizes, shrunk, deployedAt: job.revision.deployed?.at }),
+    )
     return { point: last, isComplete: draft.isComplete }
   }
 

@@ -153,7 +153,9 @@ async function setPolicy({ context }: Engine, { app: name, ...changes }: PolicyB
     app: name === undefined ? undefined : { name, made: app?.head.made ?? [] },
     machineNamed: named,
   }
-  if (changePolicy({}, changes, scene).failoverMs) await requireFailover(context)
+  // The wait can be changed while a machine is down.
+  const isOn = Boolean(policyOf(records.get('settings'), name ?? '').failoverMs)
+  if (!isOn && changePolicy({}, changes, scene).failoverMs) await requireFailover(context)
   await records.change(settings => {
     if (name === undefined) return { ...settings, all: changePolicy(settings.all, changes, scene) }
     const old = Object.hasOwn(settings.apps, name) ? settings.apps[name]! : {}

@@ -1,4 +1,5 @@
 import { mkdir } from 'node:fs/promises'
+import { hasPointOf } from '#lib/apps/backup/records.ts'
 import { policyOf } from '#lib/apps/backup/settings.ts'
 import { backupsOf } from '#lib/apps/backup/status.ts'
 import { FAILOVER_FOLDER } from '#lib/apps/failover/files.ts'
@@ -41,13 +42,13 @@ export async function openStandby(
     },
     knownApp: () => store.apps()?.get(app),
     bootOf: async id => await keys.bootOf(await fleetPrefix(), id),
-    facts: (state, isLate) => factsOf(context, state, isLate),
+    facts: (state, isLate) => factsOf(context, keys, state, isLate),
     trial: async (state, lease) => await (await import('./trial.ts')).tryFailover(context, state, lease),
     report: readiness => keys.report(app, readiness),
   })
 }
 
-async function factsOf(context: FailoverContext, app: AppState, isLate: boolean) {
+async function factsOf(context: FailoverContext, keys: FailoverKeys, app: AppState, isLate: boolean) {
   const { records, fleet, minuteMs, isAbsent } = context
   const [view, homeId] = [await fleet.look(), app.head.home!.id]
   const units = (app.revisions.get(app.head.good)?.services ?? []).flatMap(service =>
@@ -56,7 +57,16 @@ async function factsOf(context: FailoverContext, app: AppState, isLate: boolean)
   const isRestarting =
     isLate && (isAbsent(homeId) || (await machineListing(context)).lockHolders.includes(homeId))
   const [memory, now] = [await readMemory(context.root), Date.now()]
+  const earlier = keys
+    .apps()
+    .filter(name => name < app.name)
+    .sort()
+    .flatMap(name => keys.knownLease(name).lease ?? [])
   return {
+    isPointCurrent: hasPointOf(records.get(`home.${app.name}`), app.revisions.get(app.head.good)),
+    earlierBytes: earlier.flatMap(({ home, on, memoryBytes = 0 }) =>
+      home.id === homeId && on?.id === context.machine.id ? memoryBytes : [],
+    ),
     waitMs: policyOf(records.get('settings'), app.name).failoverMs ?? 0,
     isRestarting,
     isStopped: units.some(unit => stateOf(view, unit) === 'stopped'),

@@ -42,6 +42,8 @@ export async function tryFailover(context: Context, app: AppState, lease: HomeLe
           const places = { from: lease.home, to: machine, generation: head.generation! }
           return {
             ...head,
+            // If the app does not start, its failure names the restore of this point, and not that of a later one.
+            point: head.transfer!.point!,
             failover: { at: Date.now(), ...places, pointAt, ...(logAt !== undefined && { logAt }) },
           }
         },

@@ -1,6 +1,7 @@
 // The keys below /_orlop/backup: docs/protocols/apps-backup.md, "Keys".
 
 import type { Home } from '../head.ts'
+import type { Revision } from '../revision.ts'
 import type { FollowedDatabase } from './follow.ts'
 import type { Settings } from './settings.ts'
 import type { Point, Problem, RestoreTest } from './shapes.ts'
@@ -25,6 +26,8 @@ export interface HomeRecord {
   /** Timed points were off at the last look. */
   isOff?: boolean
   last?: Point
+  /** When the revision of `last` was deployed. An app that is deleted and deployed again has the same numbers. */
+  deployedAt?: number
   /** That of the last point that was begun. No two get the same. */
   number?: number
   /** It tells the repository that is written from earlier ones. */
@@ -137,6 +140,11 @@ export function decodeRecord(text: string, name: string): object | undefined {
   } catch {
     return undefined
   }
+}
+
+/** `hasPointOf` tells whether the last point was made of this very revision. */
+export function hasPointOf(record: HomeRecord | undefined, revision: Revision | undefined): boolean {
+  return record?.last?.revision === revision?.number && record?.deployedAt === revision?.deployed?.at
 }
 
 /** `writableOffsite` returns the off-site place, unless this cluster may only read it. */

@@ -31,7 +31,15 @@ function verdict({ head = {}, lease = {}, backup = {}, ...more } = {}): string {
     lease: { ...LEASE, ...lease },
     backup: { ...BACKUP, ...backup },
   }
-  const { kind, why } = judge({ ...times, isRestarting: false, isStopped: false, ...scene, ...more })
+  const { kind, why } = judge({
+    ...times,
+    isRestarting: false,
+    isStopped: false,
+    isPointCurrent: true,
+    earlierBytes: [],
+    ...scene,
+    ...more,
+  })
   return why ?? kind
 }
 
@@ -71,11 +79,15 @@ t.test('on any doubt it refuses, and says why', async t => {
     [{ backup: { last: undefined } }, 'core-02 has made no point yet'],
     [{ backup: { last: { generation: 3, revision: 7 } } }, 'core-02 has made no point yet'],
     [{ backup: { on: A } }, 'its backup machine is changing'],
-    [{ head: { good: 8 } }, 'no point has been made of revision 8 yet'],
+    [{ head: { good: 8 }, isPointCurrent: false }, 'no point has been made of revision 8 yet'],
     [{ backup: { overdueAt: NOW - 6 * MINUTE } }, 'its newest point is overdue'],
     [
       { lease: { memoryBytes: 4e9 }, freeBytes: 2e9 },
       'it needs 4.0 GB of memory, and core-03 has 2.0 GB free',
+    ],
+    [
+      { lease: { memoryBytes: 3e9 }, freeBytes: 4e9, earlierBytes: [5e9, 3e9] },
+      'it needs 3.0 GB of memory, and core-03 has 1.0 GB free beside the other apps of its home',
     ],
     [{ backup: { problems: { damage: {} } } }, 'its backups were damaged'],
     [{ backup: { test: { hasFailed: true } } }, 'its last restore test has failed'],

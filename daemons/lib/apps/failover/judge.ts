@@ -24,6 +24,10 @@ export interface Scene {
   isRestarting: boolean
   /** A person has stopped a service on the home. */
   isStopped: boolean
+  /** The last point was made of the revision that runs. */
+  isPointCurrent: boolean
+  /** The memory of the other apps that would come with it from the same home, and go first. */
+  earlierBytes: readonly number[]
   /** The memory that is free on this machine; undefined if that is not known. */
   freeBytes: number | undefined
   backup: Pick<BackupRow, 'everyMs' | 'on' | 'last' | 'overdueAt' | 'test' | 'problems'> | undefined
@@ -75,14 +79,14 @@ function whyNotNow({ head, isStopped, now, minuteMs }: Scene): string | undefine
   return isStopped ? 'a service with its data has been stopped' : undefined
 }
 
-function whyNoPoint({ head, lease, backup, silentMs, now }: Scene): string | undefined {
+function whyNoPoint({ head, lease, backup, isPointCurrent, silentMs, now }: Scene): string | undefined {
   const { everyMs = 0, on, last, overdueAt = 0, test, problems } = backup ?? {}
   if (everyMs === 0) return 'its timed points are off'
   if (last === undefined || last.generation <= (head.transferredIn ?? -1))
     return `${lease.home.name} has made no point yet`
   if (on?.id !== lease.on?.id) return 'its backup machine is changing'
   // The restore would undo the last deploy, or start its new data empty.
-  if (last.revision !== head.good) return `no point has been made of revision ${head.good} yet`
+  if (!isPointCurrent) return `no point has been made of revision ${head.good} yet`
   // A dead home makes no points, so the wait itself makes none overdue.
   if (now - silentMs >= overdueAt) return 'its newest point is overdue'
   if (problems?.damage !== undefined) return 'its backups were damaged'
@@ -90,7 +94,11 @@ function whyNoPoint({ head, lease, backup, silentMs, now }: Scene): string | und
 }
 
 /** A database that does not fit would take the backup machine's own apps down with it. */
-function whyNoMemory({ lease: { memoryBytes = 0, on }, freeBytes = memoryBytes }: Scene): string | undefined {
-  if (freeBytes >= memoryBytes) return undefined
-  return `it needs ${sizeText(memoryBytes)} of memory, and ${on?.name} has ${sizeText(freeBytes)} free`
+function whyNoMemory({ lease: { memoryBytes = 0, on }, freeBytes, earlierBytes }: Scene): string | undefined {
+  if (freeBytes === undefined) return undefined
+  // An app that does not fit stays where it is, and takes nothing.
+  const left = earlierBytes.reduce((free, bytes) => (bytes <= free ? free - bytes : free), freeBytes)
+  if (left >= memoryBytes) return undefined
+  const beside = left < freeBytes ? ' beside the other apps of its home' : ''
+  return `it needs ${sizeText(memoryBytes)} of memory, and ${on?.name} has ${sizeText(left)} free${beside}`
 }

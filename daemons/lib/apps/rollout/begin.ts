@@ -1,6 +1,7 @@
 // The changes of a head that a user asks for. The leader makes all others.
 
 import { UserError } from '../../errors.ts'
+import { isFailingOver } from '../failover/lease.ts'
 import type { Head, Home, Seed } from '../head.ts'
 import { lastMounts } from '../mounted.ts'
 import { instanceOf } from '../names.ts'
@@ -50,6 +51,8 @@ export function busyReason(app: AppState | undefined): string | undefined {
   if (head.phase === 'returning')
     return `${name} is rolling back to revision ${head.target}; wait until that is done`
   if (!isAdvancing(head)) return undefined
+  if (isFailingOver(head))
+    return `${name} is failing over to ${head.newHome?.name}; wait for it, or cancel it with fleetctl rollback ${name}`
   if (isPastReturn(head)) return `${name} is being restored; wait until that is done`
   const way =
     head.good === 0 ? `end it by fleetctl undeploy ${name}` : `roll it back with fleetctl rollback ${name}`
