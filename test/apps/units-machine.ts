@@ -37,10 +37,7 @@ export async function openMachine(t: Test, more: Partial<UnitsOptions> = {}) {
     },
   }
   const units = new Units({
-    ...more,
-    root,
-    docker,
-    clock,
+    ...{ ...more, root, docker, clock },
     images: new Images(docker, fake.command),
     mesh: { set: async (kind, name) => void mesh.push(`${kind} ${name}`) },
     store: {

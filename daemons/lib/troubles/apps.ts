@@ -156,12 +156,12 @@ function hintsOf(app: AppBody, service: ServiceBody): AlertHints {
 
 function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
   if (failure === undefined || phase === 'removed' || phase === 'removing') return []
-  const { revision, service, machine, reason, lines, mayHaveChangedData } = failure
+  const { revision, service, machine, reason, lines, mayHaveChangedData, undo } = failure
   const end = phase === 'running' ? `, rolled back to revision ${good}` : ''
   const blamed = [service, machine && `on ${machine}`].filter(Boolean).join(' ')
   const where = blamed && `${blamed}: `
   const data = mayHaveChangedData
-    ? '. A job or a service with data had started, and data is not rolled back'
+    ? `. A job or a service with data had started, and data is not rolled back${undo ? ` unless you run ${undo}` : ''}`
     : ''
   return [
     {
