@@ -44,7 +44,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
     const ms = performance.now() - diedAt
     t.ok(ms <= BACK_MS_MAX, `it serves after ${seconds(ms)}, of ${seconds(BACK_MS_MAX)} at most`)
     t.comment(
-      (await lab.lines('journalctl -q -b -u appd --since -10min -o short', ['core-01', 'core-03'])).join(
+      (await lab.lines('journalctl -q -b -u appd --since -10min --no-pager', ['core-01', 'core-03'])).join(
         '\n',
       ),
     )
