@@ -5,6 +5,7 @@ import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { UserError } from '#lib/errors.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { ApiServer } from '../../daemons/apps/api/host/server.ts'
 import { whilePaused } from '../../daemons/apps/backup/worker/host/pause.ts'
@@ -190,7 +191,7 @@ t.test(
         signal: ending.signal,
         log() {},
       },
-      keys: { get: away },
+      keys: { get: () => Promise.reject(new UserError('etcd is unreachable')) },
       store: { apps() {}, read: away, onChange: () => () => {} },
       records: { get() {}, onChange() {} },
       addressOf: () => ({ socketPath: `${m.root}/backup.sock` }),
