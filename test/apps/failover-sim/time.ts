@@ -1,7 +1,6 @@
 // Simulated time, and processes that can be paused and killed at any await.
 
 export const MINUTE = 60_000
-const NEVER = new Promise<never>(() => {})
 
 /** `Time` runs events in order, and lets all promises settle between two of them. */
 export class Time {
@@ -96,6 +95,7 @@ export class Process {
       signal?.addEventListener('abort', () => resolve(), { once: true })
       this.#hardware.after(ms, resolve)
     })
-    if (this.isDead) await NEVER
+    // A promise that all shared would keep each dead process in memory.
+    if (this.isDead) await new Promise(() => {})
   }
 }
