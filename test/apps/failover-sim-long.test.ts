@@ -7,7 +7,9 @@ import { FAILOVER_BUGS } from '../lib/planted/failover.ts'
 import { importPlanted } from '../lib/planted/plant.ts'
 
 const FIRST = Number(process.env.ORLOP_SEED ?? 1)
-const SEEDS = 500
+const SEEDS = 2_000
+/** Most storms also take the quorum or the backup machine away, so only about one in seven gets to a failover. */
+const FAILOVERS_MIN = 200
 
 /** `both` runs two halves side by side, and adds them up. */
 async function both(kind: string, ...halves: number[][]) {
@@ -37,7 +39,7 @@ t.test('storms: never two homes, and the app is back when the rules allow', { ti
     [FIRST + SEEDS / 2, SEEDS / 2],
   )
   t.strictSame(violations, [])
-  t.ok(failovers > SEEDS / 4, `${failovers} failovers in ${runs} storms`)
+  t.ok(failovers > FAILOVERS_MIN, `${failovers} failovers in ${runs} storms`)
 })
 
 for (const { name, checker, race } of FAILOVER_BUGS)
