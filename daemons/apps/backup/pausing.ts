@@ -1,4 +1,4 @@
-// What a deploy's plan says about an app that backups will pause.
+// The notes in the plan of an app that backups will pause.
 
 import { formatDuration } from '#lib/cli/duration.ts'
 

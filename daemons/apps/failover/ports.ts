@@ -1,4 +1,4 @@
-// What the two sides of a failover need of their machine. The simulation has its own of each.
+// The two sides of a failover need these of their machine. The simulation has its own of each.
 
 import type { HomeLease, StoredLease } from '#lib/apps/failover/lease.ts'
 import type { Home } from '#lib/apps/head.ts'

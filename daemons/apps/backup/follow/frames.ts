@@ -1,5 +1,5 @@
 /*
- * What a home sends, and its backup machine stores as it came: docs/protocols/apps-follow.md, "Streams".
+ * A home sends these frames, and its backup machine stores them unchanged: docs/protocols/apps-follow.md, "Streams".
  *
  *   frame    length:4 nonce:12 sealed tag:16           AES-256-GCM; the length counts all that follows it
  *   sealed   at:8 last:8 crc:8 end:8 time:8 begun:8 log     the numbers are doubles, little-endian

@@ -1,4 +1,4 @@
-// What a failover needs of the cluster. The setting is refused without it.
+// The setting of failover is refused in a cluster that could not keep it.
 
 import { UserError } from '#lib/errors.ts'
 import { open } from '../../api/host/call.ts'

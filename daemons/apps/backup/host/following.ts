@@ -32,7 +32,7 @@ interface Followed {
   aim: string
   files: AppFiles
   places: string[]
-  /** What the last search for databases was of, and when. */
+  /** The subject and the time of the last search for databases. */
   search?: { of: string; at: number }
   followers: Map<string, Follower>
   /** By place, since when and why a database has no stream that serves a point. */

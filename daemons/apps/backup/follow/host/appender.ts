@@ -3,7 +3,7 @@ import { writeFully } from '#lib/host/files.ts'
 
 /** `Appender` writes frames to one file after the other. It does not wait for the disk, which takes many in one flush. */
 export class Appender {
-  /** What the present file has. */
+  /** The content of the present file. */
   bytes = 0
   readonly #onDurable: (frames: number) => void
   #file: FileHandle | undefined

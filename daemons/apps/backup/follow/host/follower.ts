@@ -38,7 +38,7 @@ export type FollowerState =
       /** The other machine has the log up to this time; until its first answer, that of the start. */
       time: number
       isReceived: boolean
-      /** What was read since the last point was begun. */
+      /** The log that was read since the last point was begun. */
       bytes: number
       /** Why the last frame has not arrived. */
       problem?: string | undefined
