@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import t from 'tap'
+import { release } from './collect.ts'
 
 /** With these V8 starts no full collection of its own, and its new space stays far below the heap's bound. */
 const FLAGS = [
@@ -51,4 +52,10 @@ t.test('a quiet process gives back what a burst has left, and a busy one is not 
   t.ok(whenQuiet > 0, 'a full collection once it is quiet')
   t.ok(grown >= 6, `the burst took ${grown} MiB`)
   t.ok(left < 1.5, `${left} MiB of it are left`)
+})
+
+t.test('release frees a buffer, unless others share its memory', async t => {
+  const [own, whole, pooled] = [Buffer.alloc(100), Buffer.alloc(100), Buffer.from('abc')]
+  for (const bytes of [own, own, whole.subarray(1), pooled]) release(bytes)
+  t.strictSame([own.length, whole.length, `${pooled}`], [0, 100, 'abc'])
 })

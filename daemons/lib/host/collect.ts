@@ -17,6 +17,14 @@ export function collectGarbage(): void {
 }
 
 /**
+ * `release` empties a buffer and frees its memory now. V8 answers a few MiB of dead buffers with a full collection,
+ * which costs more than a copy of them. A buffer that shares its memory with others is left as it is.
+ */
+export function release({ buffer, length }: Buffer): void {
+  if (buffer instanceof ArrayBuffer && length > 0 && length === buffer.byteLength) buffer.transfer(0)
+}
+
+/**
  * `giveBackWhenQuiet` has a daemon return the memory that a burst of work has left. V8 does that only after a full
  * collection, which a small heap may not need for hours.
  */

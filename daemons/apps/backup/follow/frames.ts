@@ -99,21 +99,33 @@ export function unseal(bytes: Buffer, key: Buffer): Frame | undefined {
   return { from, end: number(3), time: number(4), begun: number(5), log: plain.subarray(NUMBERS_BYTES) }
 }
 
-/** `cutFrames` gives each sealed frame as soon as it is whole. One that is cut off is left out. @throws UserError */
-export async function* cutFrames(input: AsyncIterable<Buffer> | Iterable<Buffer>): AsyncGenerator<Buffer> {
-  let [pieces, length, wanted] = [[] as Buffer[], 0, LENGTH_BYTES]
+/**
+ * `cutFrames` gives each sealed frame as soon as it is whole. One that is cut off is left out.
+ *
+ * @param onUsed gets each piece of the input, and each frame, once nothing here refers to it
+ * @throws UserError
+ */
+export async function* cutFrames(
+  input: AsyncIterable<Buffer> | Iterable<Buffer>,
+  onUsed: (bytes: Buffer) => void = () => {},
+): AsyncGenerator<Buffer> {
+  const length = Buffer.alloc(LENGTH_BYTES)
+  let [frame, filled]: [Buffer, number] = [length, 0]
   for await (const piece of input) {
-    pieces.push(piece)
-    length += piece.length
-    if (length < wanted) continue
-    let rest = pieces.length === 1 ? piece : Buffer.concat(pieces)
-    for (;;) {
-      wanted = LENGTH_BYTES + (rest.length < LENGTH_BYTES ? 0 : rest.readUInt32LE(0))
-      if (wanted > FRAME_BYTES_MAX) throw new UserError('a frame of the log has an invalid length')
-      if (rest.length < wanted) break
-      yield rest.subarray(0, wanted)
-      rest = rest.subarray(wanted)
+    for (let at = 0; at < piece.length;) {
+      const count = piece.copy(frame, filled, at)
+      ;[at, filled] = [at + count, filled + count]
+      if (frame === length && filled === LENGTH_BYTES) {
+        const wanted = LENGTH_BYTES + length.readUInt32LE(0)
+        if (wanted > FRAME_BYTES_MAX) throw new UserError('a frame of the log has an invalid length')
+        frame = Buffer.allocUnsafe(wanted)
+        length.copy(frame)
+      }
+      if (frame === length || filled < frame.length) continue
+      yield frame
+      onUsed(frame)
+      ;[frame, filled] = [length, 0]
     }
-    ;[pieces, length] = [rest.length > 0 ? [rest] : [], rest.length]
+    onUsed(piece)
   }
 }

@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline'
 import { PassThrough } from 'node:stream'
 import { BACKUPS_PATH } from '#lib/apps/backup/shapes.ts'
 import type { Line } from '#lib/apps/shapes.ts'
+import { release } from '#lib/host/collect.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { away, open, type Peer } from '../../../api/host/call.ts'
 import { Refusal } from '../../../api/refusal.ts'
@@ -107,8 +108,12 @@ export class Sender {
         const line = JSON.parse(json) as Line<unknown>
         if ('error' in line) throw new Refusal(line.error.code, line.error.message)
         const total = 'progress' in line ? Number(line.progress) : 0
-        const last = this.#waiting.splice(0, total - count).at(-1)
+        const arrived = this.#waiting.splice(0, total - count)
+        const last = arrived.at(-1)
         if (last === undefined) continue
+        // A wrong answer must not free what the socket is still to read.
+        if (body.writableLength + body.readableLength + input.socket.writableLength === 0)
+          for (const part of arrived.flatMap(({ sealed }) => sealed)) release(part)
         ;[count, this.#arrived, this.problem] = [total, last.end, undefined]
         timer.refresh()
         this.#onArrival(last.time)

@@ -1,6 +1,7 @@
 import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { UserError } from '#lib/errors.ts'
+import { release } from '#lib/host/collect.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { namesIn, readIfThere, unlessAbsent } from '#lib/host/files.ts'
 import { KeyedTurns } from '#lib/turns.ts'
@@ -89,7 +90,7 @@ export class LogStore {
     await using out = new Appender(connection.acknowledge)
     let last = { end: sent, begun: -1 }
     try {
-      for await (const sealed of cutFrames(connection.bytes)) {
+      for await (const sealed of cutFrames(connection.bytes, release)) {
         connection.admit()
         const frame = unseal(sealed, key)
         if (frame === undefined) throw new Refusal(400, 'the log has another password')
@@ -98,6 +99,7 @@ export class LogStore {
         const isNew = begun !== last.begun || (out.bytes >= FILE_BYTES && log.length > 0)
         if (isNew) await out.goOnIn(() => this.#create(app, stream, begun))
         await out.add(isNew || log.length > 0 ? sealed : undefined)
+        release(Buffer.from(log.buffer))
         last = { end, begun }
         this.#heard.set(folder, { app, stream, end, time, at: performance.now(), cut: connection.cut })
       }
