@@ -87,9 +87,12 @@ export class Holder {
       }
     }
     const overMesh = async (): Promise<void> => {
-      // A backup machine that is away has an alert of its own.
-      for (; !signal.aborted; await clock.sleep(minuteMs / RENEWALS_PER_MINUTE.mesh, signal))
-        await this.#askGrantor().catch(() => {})
+      for (let before = ''; !signal.aborted; await clock.sleep(minuteMs / RENEWALS_PER_MINUTE.mesh, signal)) {
+        const trouble = await this.#askGrantor().then(() => '', reasonOf)
+        if (trouble !== '' && before === '' && !signal.aborted)
+          log(`no lease from the backup machine: ${trouble}`)
+        before = trouble
+      }
     }
     await Promise.all([inEtcd(), overMesh()])
   }

@@ -22,6 +22,7 @@ export class FencedHome {
   readonly fence: SystemFence
   readonly #app: string
   readonly #context: FailoverContext
+  readonly #shared: Shared
   readonly #holder: Holder
   #memoryBytes: number | undefined
 
@@ -30,6 +31,7 @@ export class FencedHome {
     this.fence = fence
     this.#app = app
     this.#context = context
+    this.#shared = shared
     this.#holder = new Holder({
       ...{ ...shared, boot, fence },
       wanted: () => this.#wanted(),
@@ -52,8 +54,12 @@ export class FencedHome {
       wasFormer = this.#isFormer()
     })
     const tend = async (): Promise<void> => {
-      // A Docker that fails has its own alert. The last list and the last figure stay.
-      for (; !signal.aborted; await clock.sleep(minuteMs, signal)) await this.#tend().catch(() => {})
+      for (let before = ''; !signal.aborted; await clock.sleep(minuteMs, signal)) {
+        const trouble = await this.#tend().then(() => '', this.#shared.reasonOf)
+        if (trouble !== '' && before === '' && !signal.aborted)
+          this.#shared.log(`its containers cannot be read, so their last list and memory count: ${trouble}`)
+        before = trouble
+      }
     }
     await Promise.all([this.#holder.run(signal), tend()]).finally(unsubscribe)
   }
