@@ -41,10 +41,14 @@ export function policyPlan(name: string | undefined, changes: PolicyChanges, poi
 }
 
 function failoverPlan({ failover, follow }: PolicyChanges): string[] {
-  const loss = follow === 'off' ? 'all' : 'about a second of PostgreSQL, and of other data all'
   return [
     `When the home has been gone for ${failover}, the backup machine restores the app by itself.`,
-    `That loses ${loss} that was written since the last point. It stays on the old home's disk.`,
+    "That loses what was written since the last point. It stays on the old home's disk.",
+    ...(follow === 'off'
+      ? []
+      : [
+          'PostgreSQL loses about a second while its log is followed; fleetctl backups APP shows whether it is.',
+        ]),
     'A home that reaches neither etcd nor the backup machine for 2 minutes freezes the app. With three machines,',
     'the app so stops if both other machines are down, until you run sudo appctl unfence APP on the home.',
   ]

@@ -117,7 +117,11 @@ export async function readKit(path: string): Promise<Kit> {
 async function list(name: string | undefined, { flags, io }: Context, appd: Appd): Promise<number> {
   const body = await appd.json<BackupsBody>('GET', BACKUPS_PATH)
   const machines = await appd.lines<MachineRow[]>(`${BACKUPS_PATH}/machines`, {})
-  const { apps } = await appd.json<AppsBody>('GET', '/v1/apps')
+  // Points are most needed when something is broken, so they are listed without the state of failover.
+  const { apps } = await appd.json<AppsBody>('GET', '/v1/apps').catch(error => {
+    io.err(linesText([`note: the state of failover is unknown: ${describeFailure(error) ?? error.message}`]))
+    return { apps: [] as AppsBody['apps'] }
+  })
   const now = Date.now()
   const withFailover = (row: BackupRow) => ({
     ...row,

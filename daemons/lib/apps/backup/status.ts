@@ -63,7 +63,12 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
   const deployedAt = app?.revisions.get(good || target)?.deployed?.at ?? 0
   // A home without the extension writes no record, and its backups must not be missed in silence.
   const since = record?.since ?? Math.max(deployedAt, settings?.since ?? 0)
-  const lack = record?.home.id === home?.id ? undefined : `${home?.name} lacks the extension backup`
+  const lack =
+    record?.home.id === home?.id
+      ? undefined
+      : record === undefined
+        ? `${home?.name} lacks the extension backup`
+        : `${home?.name} has not begun its backups. If that lasts, it lacks the extension backup`
   const offsite = record?.isDirect ? record.last : placed(kept.offsite, settings)
   const graceMs = graceOf(Math.max(everyMs, paceMs), minuteMs)
   const intervalMs = offsiteEveryOf(policy, record, minuteMs)
