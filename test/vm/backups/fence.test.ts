@@ -74,7 +74,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
         await lab.write({ [`${app}/compose.yaml`]: TICKING })
         t.match(await lab.shown('deploy', '--yes', '--home', HOME, `${app}/compose.yaml`), /^0 /)
       }
-      t.match(await lab.shown('backups', 'shop', '--failover', '10m'), /^0 /)
+      t.match(await lab.shown('backups', 'shop', '--failover', '3m'), /^0 /)
       await untilReady()
       t.strictSame(await lab.lines('echo $(hostname) $(systemctl is-active orlop-fence)'), [
         'core-01 inactive',
@@ -82,9 +82,40 @@ await t.test('on three machines', { timeout: 0 }, async t => {
         'core-03 inactive',
       ])
     },
+    async 'a planned update moves nothing, although the home is away for longer than the wait'(t) {
+      t.match(await lab.script(HOME, releases.installScript(NEXT)), 'NEED_REBOOT')
+      await lab.until('shop', 'its stop', ({ services }) => services[0].ready === 0)
+      await orlop.shown('suspend', HOME)
+      await pause(BEYOND_WAIT_MS + 30_000)
+      t.match(await lab.shown('apps', 'shop'), /data: on core-02, which is unreachable\nfailover: after 3m/)
+      await orlop.shown('resume', HOME)
+      await orlop.until(
+        'the new release',
+        async () => (await lab.script(HOME, '. /etc/os-release; echo $VERSION_ID')) === `${NEXT}\n`,
+      )
+      // Docker, fleet and appd start one after the other, which takes longer than a boot under emulation.
+      await lab.untilListed()
+      await orlop.until(
+        'Docker',
+        async () => (await lab.script(HOME, 'systemctl is-active docker')) === 'active\n',
+      )
+      await lab.untilReady('shop').finally(async () => {
+        t.comment(
+          await lab.script(
+            HOME,
+            `journalctl -q -b -u appd -u 'shop.*' -u docker -u fleet -o short-monotonic`,
+          ),
+        )
+      })
+      await orlop.until('the free lock', async () =>
+        (await lab.script('core-01', 'locksmithctl status')).includes('Available: 1'),
+      )
+      await hasStayed(t)
+    },
     async 'a home that is cut off freezes without appd, can be overruled, and runs on when it returns within the wait'(
       t,
     ) {
+      t.match(await lab.shown('backups', 'shop', '--failover', '10m'), /^0 /)
       await cutOff()
       const cutAt = now()
       await lab.script(HOME, 'systemctl kill -s STOP appd')
@@ -120,23 +151,6 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       t.ok(gap < 20, `its longest gap in ${now() - since} s is ${gap} s`)
       await lab.lines('sudo systemctl kill -s CONT etcd', ['core-01', BACKUP])
       await lab.untilListed()
-      await hasStayed(t)
-    },
-    async 'a planned update moves nothing, although the home is away for longer than the wait'(t) {
-      t.match(await lab.script(HOME, releases.installScript(NEXT)), 'NEED_REBOOT')
-      await lab.until('shop', 'its stop', ({ services }) => services[0].ready === 0)
-      await orlop.shown('suspend', HOME)
-      await pause(BEYOND_WAIT_MS + 30_000)
-      t.match(await lab.shown('apps', 'shop'), /data: on core-02, which is unreachable\nfailover: after 3m/)
-      await orlop.shown('resume', HOME)
-      await orlop.until(
-        'the new release',
-        async () => (await lab.script(HOME, '. /etc/os-release; echo $VERSION_ID')) === `${NEXT}\n`,
-      )
-      await lab.untilReady('shop')
-      await orlop.until('the free lock', async () =>
-        (await lab.script('core-01', 'locksmithctl status')).includes('Available: 1'),
-      )
       await hasStayed(t)
     },
     async 'a home that is only cut off is frozen before the other starts'(t) {
