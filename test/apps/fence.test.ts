@@ -119,6 +119,20 @@ t.test('without a permit, a container that starts or is thawed freezes', async t
   )
 })
 
+t.test('a container in the usual slice freezes before any other is searched for', async t => {
+  const { root, fence, db, at } = await open(t)
+  const usual = `system.slice/system-containers.slice/docker-${LATE}.scope`
+  const late = await new Cgroup(root, LATE, usual).make()
+  await fence.add(LATE)
+  await at(300)
+  t.strictSame([await db.isFrozen(), await late.isFrozen()], [true, true])
+  const [first] = (await readFile(`${root}/run/apps/.fence/shop.frozen`, 'utf8')).split('\n')
+  t.equal(first, `${root}/sys/fs/cgroup/${usual}/`)
+  await fence.permit(await fence.now())
+  await at(301)
+  t.strictSame([await db.isFrozen(), await late.isFrozen()], [false, false])
+})
+
 t.test('a container that somebody else has paused is not thawed', async t => {
   const { fence, db, at } = await open(t)
   await db.make(true)
