@@ -208,10 +208,13 @@ await t.test('a wipe that the configuration asks for acts on a mounted disk', st
 })
 
 await t.test('a restart leaves the file systems clean', step, async t => {
+  // A disk that is detached during a snapshot cannot be unmounted at once, so only later lines count.
+  await sh('logger -t systemd the restart; journalctl --sync')
   await reboot(machine)
   t.equal(
     await sh(`${SETTLED}; journalctl -b -o cat -t kernel -t systemd-fsck | grep -E 'recovery complete|recovering journal'
-      journalctl -b -1 -o cat -n 300 -t systemd -t systemd-cryptsetup | grep -E 'Failed unmounting (mnt|srv|var-lib)|still in use'; ${HASHES}`),
-    'running\nhashes 0',
+      journalctl -b -1 -o cat -t systemd -t systemd-cryptsetup -t umount | sed -n '/^the restart$/,$p' |
+        grep -E '^the restart|Failed unmounting (mnt|srv|var-lib)|still in use|umount: /(mnt|srv|var/lib)'; ${HASHES}`),
+    'running\nthe restart\nhashes 0',
   )
 })
