@@ -190,7 +190,8 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       )
       await untilSetAside('notes')
       const late = await ticks(HOME, 'notes', pausedAt + 10, '_data.orlop-old-*')
-      t.ok(late.length <= 2, `it has run for ${late.length} s after the pause`)
+      t.comment(await lab.script(HOME, 'journalctl -q -n 40 -u orlop-fence -u appd -o short-monotonic'))
+      t.ok(late.length <= 2, `it has run for ${late.length} s after the pause: ${late}`)
     },
   })
 })
