@@ -50,4 +50,11 @@ export const FOLLOW_LOSSES: readonly Mistake[] = [
     'this.#isDirty ? frames : this.#frames',
     'this.#frames',
   ),
+  mistake(
+    'a frame is freed before it is sent',
+    'host/sender',
+    `${FOLLOW}/host/sender`,
+    'body.writableLength + body.readableLength + input.socket.writableLength === 0',
+    'true',
+  ),
 ]

@@ -45,6 +45,13 @@ t.test('backups that cease, or never begin, are a trouble after an hour', async 
   )
 })
 
+t.test('a new home is not said to lack the extension, since it may only be late', async t => {
+  const former = record({ home: { id: 'c', name: 'core-03' } })
+  t.strictSame(troublesAt(60, { 'home.shop': former, 'home.blog': record({ last: point(60) }) }), [
+    'the backup of shop is overdue: core-01 has not begun its backups. If that lasts, it lacks the extension backup',
+  ])
+})
+
 t.test('one cause is one trouble, however many apps it concerns', async t => {
   const both = (home, keeper) =>
     Object.fromEntries(
