@@ -43,11 +43,12 @@ await t.test('on one machine', { timeout: 0 }, async t => {
     const before = await freezes()
     for (let made = 0, last = 0; made < points; made++) {
       await backUp(lab, app)
-      const script = `export RESTIC_PASSWORD=$(jq -r '.. | .password? // empty' /var/lib/appd/backup/records.json)
-        restic -q -r /var/lib/backups/apps/${app} --no-lock restore --tag whole latest --target /run/point
+      const script = `export RESTIC_PASSWORD=$(jq -r '.settings | fromjson | .password' /var/lib/appd/backup/records.json)
+        restic -q -r /var/lib/backups/apps/${app} --no-lock restore --tag whole latest --target /run/point >/dev/null
         for path in ${a} ${b}; do wc -l < /run/point/paths$path/lines; done; rm -r /run/point`
-      const [first = 0, second = 0] = (await root(script)).split('\n').map(Number)
-      t.ok(first > last && [0, 1].includes(first - second), `${first} and ${second} lines`)
+      const said = await root(script)
+      const [first = 0, second = 0] = said.split('\n').map(Number)
+      t.ok(first > last && [0, 1].includes(first - second), `${first} and ${second} lines`, { said })
       last = first
     }
     return (await freezes()) - before
