@@ -14,6 +14,8 @@ const targetOf = api => (group, version) =>
   api(`groups/${group}/rollout`, { body: { action: 'target', version } })
 const metricsOf = async ({ server, admin }) =>
   await (await fetch(`${server().url}/metrics`, { headers: { authorization: `Bearer ${admin}` } })).text()
+/** A time that falls on a whole second is written with an exponent, so texts cannot be compared. */
+const sampleIn = (metrics, name) => Number(metrics.split(`\n${name} `)[1]?.split('\n')[0])
 
 t.test("Set version offers and accepts only what the group's channel has", async t => {
   const { api, ask, mirror, release, offered } = await setUpServer(t)
@@ -93,9 +95,9 @@ t.test('page, metrics, log and hook hear of an expiry in good time, once', async
   const [valid] = (await after(3.9)).channels
   t.strictSame([valid.name, valid.state, valid.warning], ['stable', 'valid', undefined])
   const metrics = await metricsOf(served)
-  t.match(
-    metrics,
-    `update_channel_expires_timestamp_seconds{channel="stable"} ${Date.parse(valid.expires) / 1000}\n`,
+  t.equal(
+    sampleIn(metrics, 'update_channel_expires_timestamp_seconds{channel="stable"}'),
+    Date.parse(valid.expires) / 1000,
   )
   t.match(metrics, 'update_channel_releases{channel="stable"} 2\n')
   t.match((await after(0.2)).channels[0], {
@@ -110,7 +112,10 @@ t.test('page, metrics, log and hook hear of an expiry in good time, once', async
   await mirror.writeRoot(2, mirror.rootDocument(2))
   await mirror.writeRoot(10, mirror.rootDocument(10, undefined, { expires }))
   t.match((await after(0)).root, { version: 10, state: 'expiring', warning: /orlop keys renew$/ })
-  t.match(await metricsOf(served), `update_root_expires_timestamp_seconds ${Date.parse(expires) / 1000}\n`)
+  t.equal(
+    sampleIn(await metricsOf(served), 'update_root_expires_timestamp_seconds'),
+    Date.parse(expires) / 1000,
+  )
   await all.promise
   const expected = [
     ['expiring', 'stable'],
