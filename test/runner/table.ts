@@ -270,6 +270,7 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/failover-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/failover-sim-long.test.ts', needs: 'processes', tier: 'long', seconds: 200, of: APPS },
   { path: 'test/apps/fence.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: APPS },
+  { path: 'test/apps/dns-providers.test.ts', needs: 'processes', tier: 'quick', seconds: 7, of: APPS },
   { path: 'test/apps/failover.test.ts', needs: 'processes', tier: 'long', seconds: 500, of: APPS },
   { path: 'test/apps/backup-cost.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/backup-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
