@@ -3,6 +3,7 @@ import type { FailoverBody } from '#lib/apps/failover/status.ts'
 import type { Seed, Transfer } from '#lib/apps/head.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
+import type { DnsBody } from '#lib/dns/shapes.ts'
 
 export type { FleetView }
 
@@ -66,6 +67,27 @@ export interface Failover {
   notesFor(app: string): string[]
   /** Returns when this machine may run a container on the app's home. With its ID, the fence then knows it. */
   admit(app: string, progress: (line: string) => void, signal: AbortSignal, container?: string): Promise<void>
+}
+
+/** `Publish` puts the value of a challenge into DNS, and returns when a CA can find it. @throws UserError */
+export type Publish = (value: string) => Promise<void>
+
+/** `Dns` is what listings, plans, drains and orders need of the cluster's DNS. */
+export interface Dns {
+  /** Returns undefined while no token is set. */
+  describe(view: FleetView): DnsBody | undefined
+  /** @param older the machines whose proxy is of a release without DNS */
+  review(
+    revision: Revision,
+    running: Revision | undefined,
+    older: readonly string[],
+  ): Promise<{ notes: string[]; refusals: string[] }>
+  /** Names what a machine that has been drained for this long must still serve for. */
+  awaited(machineId: string, waitedMs: number): string[]
+  /** A host is not ready while its records are on their way. After they have changed, a failed order is worth a try. */
+  readiness(host: string): { isReady: boolean; changedAt: number | undefined }
+  /** Runs the order of a wildcard, and then removes its challenges. @throws UserError if there is no token */
+  prove<T>(host: string, order: (publish: Publish) => Promise<T>): Promise<T>
 }
 
 /** `SiteAway` is not a failure of a roll-out: the leader asks again. */

@@ -75,6 +75,8 @@ export interface Access {
   forward(targets: readonly string[]): Promise<string[]>
   /** Returns the command line that logs in to the machine with this address. The remote command may follow it. */
   login(address: string, options: readonly string[]): Promise<string[]>
+  /** By machine ID, the addresses of their visitors, if the cluster's folder has them. */
+  readonly publicAddresses?: Readonly<Record<string, string>> | undefined
 }
 
 /** `Clusters` lets fleetctl find its cluster by itself. Only the npm package has it, and a machine has no use for it. */

@@ -23,7 +23,11 @@ export const GROUPS: readonly Group[] = [
     'deploy redeploy apps logs exec run port-forward cp rollback restart stop start maintenance undeploy login logout',
   ),
   group('data', "the apps' volumes and folders", 'backups backup restore move export recover'),
-  group('machines', 'the cluster and its health', 'dashboard alerts list-machines ssh drain undrain events'),
+  group(
+    'machines',
+    'the cluster and its health',
+    'dashboard alerts dns list-machines ssh drain undrain events',
+  ),
   group(
     'units',
     'systemd unit files of your own',
@@ -65,6 +69,8 @@ and a backup that holds all of it has been read back.`,
   recover: `Nothing on a new cluster. After a --trial, a run without it replaces the drill's data and keys, if the real
 cluster has left newer backups.`,
   alerts: '--to and --ping replace the earlier URLs.',
+  dns: `With --take the name's foreign A records. From then on the cluster deletes its own A records: those of a machine
+that does not serve, and all of a name whose route has been gone for an hour. No other record.`,
   ssh: YOURS,
   drain:
     "The machine's containers whose work moves, with what they wrote outside their volumes and folders. No data.",

@@ -139,6 +139,7 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: ['daemons/fleetctl/deploy-key', ...SERVERS],
   },
+  { path: 'test/vm/servers/dns.test.ts', needs: 'machines', tier: 'long', seconds: 1500, of: SERVERS },
   { path: 'test/vm/servers/firewall.test.ts', needs: 'machines', tier: 'long', seconds: 2000, of: SERVERS },
   {
     path: 'test/vm/servers/first.test.ts',

@@ -1,5 +1,6 @@
 import { APPS, DOWNLOADS, FLEET, HOST, IMAGE, KEYS, KITS, type Listed, MESH, STORE, V3 } from './listed.ts'
 import { BACKUPS } from './table-backups.ts'
+import { DNS } from './table-dns.ts'
 import { ON_MACHINES } from './table-machines.ts'
 import { SLOW } from './table-slow.ts'
 
@@ -270,11 +271,11 @@ export const LISTED: readonly Listed[] = [
   { path: 'test/apps/failover-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/failover-sim-long.test.ts', needs: 'processes', tier: 'long', seconds: 200, of: APPS },
   { path: 'test/apps/fence.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: APPS },
-  { path: 'test/apps/dns-providers.test.ts', needs: 'processes', tier: 'quick', seconds: 7, of: APPS },
   { path: 'test/apps/failover.test.ts', needs: 'processes', tier: 'long', seconds: 500, of: APPS },
   { path: 'test/apps/backup-cost.test.ts', needs: 'processes', tier: 'quick', seconds: 6, of: APPS },
   { path: 'test/apps/backup-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 10, of: APPS },
   ...BACKUPS,
+  ...DNS,
   { path: 'test/apps/daemon.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/pages.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
   { path: 'test/apps/cut.test.ts', needs: 'processes', tier: 'ci', seconds: 40, of: [...APPS, ...MESH] },

@@ -19,6 +19,8 @@ export interface Entry {
   name: string
   /** Its address in the cluster, by which fleet names it. */
   address: string
+  /** Its ID and the address of its visitors, if it is in a cluster's folder. */
+  visited?: readonly [id: string, address: string]
   /** Returns ssh's command line up to the destination. The given options overrule all others. */
   ssh(options: readonly string[]): Promise<string[]>
 }
@@ -55,6 +57,10 @@ export class SshAccess implements Access {
   constructor(entries: readonly Entry[], note: (line: string) => void) {
     this.#entries = entries
     this.#note = note
+  }
+
+  get publicAddresses(): Record<string, string> {
+    return Object.fromEntries(this.#entries.flatMap(({ visited }) => (visited ? [visited] : [])))
   }
 
   async forward(targets: readonly string[]): Promise<string[]> {

@@ -26,6 +26,13 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     multiple: true,
     actions: ['create'],
   },
+  dns: {
+    type: 'string',
+    value: 'PROVIDER',
+    help: "create: have the routes' names follow the machines, with CLOUDFLARE_API_TOKEN or HCLOUD_TOKEN",
+    choices: ['cloudflare', 'hetzner'],
+    actions: ['create'],
+  },
   firewall: {
     type: 'boolean',
     help: 'create: close all ports but SSH, 80, 443, the mesh and those of --open and --deploy (default: ask)',
@@ -151,6 +158,10 @@ export const CLUSTER_EXAMPLES: Command['examples'] = [
   [
     'npm run orlop -- cluster create root@203.0.113.5 root@203.0.113.9 admin@203.0.113.7 --deploy compose.yaml --route shop.example.com=web',
     'shows a plan, ERASES the servers, and serves the app by HTTPS; type it again after any interruption',
+  ],
+  [
+    'npm run orlop -- cluster create root@203.0.113.5 --dns cloudflare --deploy compose.yaml --route shop.example.com=web',
+    'also sets the DNS records, with the token in CLOUDFLARE_API_TOKEN, and waits for the certificate',
   ],
   [
     'npm run orlop -- cluster create root@203.0.113.5 --dry-run',

@@ -6,6 +6,7 @@ import { printable } from '#lib/printable.ts'
 import { apply, rekey } from '../../cluster/host/apply.ts'
 import { mistakesIn, pendingOf } from '../../cluster/host/configure.ts'
 import { discLines, makeDisc } from '../../cluster/host/disc.ts'
+import { awaitHosts, whyNoDns } from '../../cluster/host/dns.ts'
 import type { FirewallWish } from '../../cluster/host/firewall.ts'
 import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
@@ -18,6 +19,8 @@ import {
   deploy,
   dnsAdvice,
   fleetctl,
+  hostsOf,
+  orderedWildcards,
   ssh,
   unsetAdvice,
   whyNoDeploy,
@@ -224,6 +227,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
       ? undefined
       : [...routes.flatMap(route => ['--route', route]), ...(parsed.rest ?? []), file]
   const isDryRun = parsed.set('dry-run')
+  const dns = parsed.operands[0] === 'create' ? parsed.text('dns') : undefined
   await grow(session, {
     servers,
     disks,
@@ -234,20 +238,62 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     erase: parsed.all('erase'),
     isDryRun,
     isSure: parsed.set('yes'),
-    sequel: file === undefined ? [] : [`Then ${file} is deployed, without another question.`],
+    sequel: [
+      ...(dns === undefined
+        ? []
+        : [`The cluster gets the token for ${dns}, and sets the records of its routes there.`]),
+      ...(file === undefined ? [] : [`Then ${file} is deployed, without another question.`]),
+    ],
     isQuick: parsed.set('quick'),
     isLocked: parsed.set('locked'),
     builder: parsed.text('builder') as Settings['builder'] | undefined,
     wayBackMinutes: parsed.count('way-back', WAY_BACK_MINUTES)!,
     firewall: parsed.operands[0] === 'create' ? firewallWish(parsed, words) : undefined,
-    refusals: async () => (words === undefined ? [] : await whyNoDeploy(words)),
+    refusals: () => whyNoSequel(session, { words, dns }, isDryRun),
   })
   if (isDryRun || parsed.operands[0] !== 'create') return 0
-  const status = words === undefined ? 0 : await deploy(session, words)
+  return await finish(session, { words, dns }, parsed.rest)
+}
+
+/** `Sequel` is what `create` does once the cluster runs. */
+interface Sequel {
+  /** Those of the deploy. */
+  words: readonly string[] | undefined
+  /** The provider. */
+  dns: string | undefined
+}
+
+async function whyNoSequel(
+  { folder }: Session,
+  { words, dns }: Sequel,
+  isDryRun: boolean,
+): Promise<string[]> {
+  const reasons = words === undefined ? [] : await whyNoDeploy(words)
+  if (reasons.length > 0) return reasons
+  if (dns !== undefined)
+    return await whyNoDns(dns, [...hostsOf(words ? await appRoutes(words) : [])], isDryRun)
+  // A cluster that runs may have a token already.
+  const wildcards = words === undefined || folder.history.length > 0 ? [] : await orderedWildcards(words)
+  return wildcards.map(
+    host => `--deploy: the certificate of ${host} needs --dns PROVIDER, or yours by --certificate`,
+  )
+}
+
+/** @param rest the user's own flags for the deploy */
+async function finish(
+  session: Session,
+  { words, dns }: Sequel,
+  rest: readonly string[] | undefined,
+): Promise<number> {
+  let status = dns === undefined ? 0 : await fleetctl(session, ['dns', '--yes', `--provider=${dns}`])
+  if (status === 0 && words !== undefined) status = await deploy(session, words)
   if (status !== 0) return status
-  const served = words === undefined ? [] : await appRoutes(words)
-  for (const line of [...(await dnsAdvice(session, served, parsed.rest)), ...(await unsetAdvice(session))])
-    session.print(line)
+  const routes = words === undefined ? [] : await appRoutes(words)
+  const followed =
+    dns === undefined ? new Map<string, string>() : await awaitHosts(session, [...hostsOf(routes)])
+  const others = routes.filter(route => hostsOf([route]).isDisjointFrom(followed))
+  const advice = [...(await dnsAdvice(session, others, rest)), ...(await unsetAdvice(session))]
+  for (const line of [...followed.values(), ...advice]) session.print(line)
   return 0
 }
 

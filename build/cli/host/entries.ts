@@ -29,6 +29,7 @@ export async function entriesOf(path: string): Promise<Found> {
   const entries = machines.map(machine => ({
     name: machine.name,
     address: machine.address,
+    visited: [machine.machineId!, publicAddress(machine)] as const,
     async ssh(options: readonly string[]) {
       const route = await routes.route(machine)
       return ['ssh', ...options, ...route.options, '--', route.host]

@@ -1,6 +1,7 @@
 // `remove` of the last machine. The folder, the keys and the releases stay, so that `create` can start over.
 
 import { describeFailure, UserError } from '#lib/errors.ts'
+import { endingLines } from '../dns.ts'
 import { resetScript } from '../scripts/members.ts'
 import type { Machine, Settings } from '../settings.ts'
 import { lastRecord, type Surveyed } from '../survey.ts'
@@ -39,7 +40,7 @@ export async function endCluster(
   if (seen !== undefined) {
     print("It is reset: ALL ITS DATA IS DELETED, with every app, secret and backup on it, and etcd's keys.")
     const apps = await listing(session, machine, options)
-    for (const line of [...homeLine(apps, machine), offsiteLine(apps)]) print(line)
+    for (const line of [...homeLine(apps, machine), offsiteLine(apps), ...endingLines(apps)]) print(line)
   } else if (trouble === NOT_OURS) print('It has left the cluster already, so only the folder changes.')
   else
     print(

@@ -5,7 +5,7 @@ import { resolve4 } from 'node:dns/promises'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import type { Phase } from '#lib/apps/head.ts'
-import { isExampleHost, isPrivateHost } from '#lib/apps/ingress/hosts.ts'
+import { isExampleHost, isPrivateHost, isWildcardHost } from '#lib/apps/ingress/hosts.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'
@@ -72,7 +72,8 @@ export async function relayFleetctl(words: readonly string[], signal: AbortSigna
   })
 }
 
-async function firstToAnswer({ reach }: Session, machines: readonly Machine[]): Promise<Machine> {
+/** `firstToAnswer` returns a machine whose fleet runs. @throws UserError */
+export async function firstToAnswer({ reach }: Session, machines: readonly Machine[]): Promise<Machine> {
   const reasons: unknown[] = []
   for (let at = 0; at < machines.length; at += LOGINS_AT_ONCE_MAX) {
     const attempts = machines.slice(at, at + LOGINS_AT_ONCE_MAX).map(async machine => {
@@ -118,6 +119,20 @@ export async function appPorts(words: readonly string[]): Promise<AppPort[]> {
   return publicPorts(await printedBy(words))
 }
 
+/** `orderedWildcards` returns the wildcard hosts of a deploy for which it brings no certificate. @throws UserError */
+export async function orderedWildcards(words: readonly string[]): Promise<string[]> {
+  const secure = hostsOf((await appRoutes(words)).filter(route => !route.startsWith('http://')))
+  return [...secure.difference(ownCertificates(words))].filter(isWildcardHost)
+}
+
+function ownCertificates(words: readonly string[]): Set<string> {
+  return hostsOf(
+    words.flatMap((word, at) =>
+      words[at - 1] === '--certificate' ? word : word.split(/^--certificate=/).slice(1),
+    ),
+  )
+}
+
 /** `appRoutes` returns the routes of a deploy's flags and file, each as `FROM=TO`. @throws UserError */
 export async function appRoutes(words: readonly string[]): Promise<string[]> {
   const { routes = [] } = await printedBy(words)
@@ -128,6 +143,11 @@ async function printedBy(words: readonly string[]): Promise<Printed> {
   return JSON.parse(
     `${await runTool(process.execPath, [...FLEETCTL, 'deploy', '--print', '--json', ...words])}`,
   )
+}
+
+/** `hostsOf` returns the hosts of routes that are written as `FROM=TO`. */
+export function hostsOf(routes: readonly string[]): Set<string> {
+  return new Set(routes.flatMap(route => /^(?:https?:\/\/)?([^/=]+)[^=]*=./.exec(route)?.[1] ?? []))
 }
 
 /**
@@ -141,14 +161,8 @@ export async function dnsAdvice(
   words: readonly string[] = [],
 ): Promise<string[]> {
   const addresses = [...new Set(installed(folder.settings).map(publicAddress))]
-  const hostsOf = (some: readonly string[]) =>
-    new Set(some.flatMap(route => /^(?:https?:\/\/)?([^/=]+)[^=]*=./.exec(route)?.[1] ?? []))
   const secure = hostsOf(routes.filter(route => !route.startsWith('http://')))
-  const own = hostsOf(
-    words.flatMap((word, at) =>
-      words[at - 1] === '--certificate' ? word : word.split(/^--certificate=/).slice(1),
-    ),
-  )
+  const own = ownCertificates(words)
   const lines = [...hostsOf(routes)].map(async host => {
     const found = RESERVED.test(host) ? [] : await resolve4(host.replace('*', 'any-name')).catch(() => [])
     if (found.some(address => addresses.includes(address))) return []

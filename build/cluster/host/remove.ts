@@ -1,12 +1,13 @@
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
+import { leavingLine } from '../dns.ts'
 import { membersWanted } from '../etcd.ts'
 import { bestOf } from '../order.ts'
 import type { Script } from '../script.ts'
 import { FORGET_REPORT } from '../scripts/builder.ts'
 import { drainScript, resetScript, STOP_WORK, shutOutScript } from '../scripts/members.ts'
 import { requestScript } from '../scripts/updates.ts'
-import { builderOf, type Machine, publicAddress, type Settings } from '../settings.ts'
+import { builderOf, type Machine, type Settings } from '../settings.ts'
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
@@ -108,9 +109,7 @@ async function removeAmong(
   const exposed = exposedLine(folder.exposedBy ?? name)
   if (lack !== undefined) print(`THIS COMPUTER LACKS THE ROOT KEY, so ${exposed}.`)
   for (const line of moves ? await changeLines(session, staying, settings) : []) print(line)
-  print(
-    `Delete the DNS records for ${publicAddress(machine)}${answers ? ' first, or visitors are sent there' : ''}.`,
-  )
+  print(leavingLine(listing, machine, answers))
   if (options.isDryRun) return
   if (!options.isSure) await confirm(session, `remove ${name}`, 'add --yes')
   if (isBuilder && lack === undefined) await releases.needRootKey()

@@ -3,7 +3,7 @@
 import { ETCD_SETTINGS, peerUrl, type Step } from '../etcd.ts'
 import { NETWORK_FOLDER } from '../identity.ts'
 import { type Code, putFile, type Script, script, sh } from '../script.ts'
-import type { Machine } from '../settings.ts'
+import { installed, type Machine, publicAddress, type Settings } from '../settings.ts'
 import { ETCD } from '../survey.ts'
 import { COMMAND_FILE, HOST_KEY, SSH_SETTINGS } from './places.ts'
 
@@ -100,10 +100,20 @@ export const APPS: Script = script(
 /** It prints `Safeguards`, without a part that appd does not answer for. */
 export const SAFEGUARDS: Script = script(
   'asking for backups and alerts',
-  sh`for part in backups alerts; do
+  sh`for part in backups alerts dns; do
   ${curl} --fail --max-time 120 --unix-socket /run/appd.sock localhost/v1/$part | jq --arg part $part '{($part): .}' || :
 done | jq -cs 'add // {}'`,
 )
+
+/** `addressesScript` tells appd where visitors reach each machine, and prints its refusal. An older appd has no DNS. */
+export function addressesScript(settings: Settings): Script {
+  const folder = Object.fromEntries(installed(settings).map(one => [one.machineId, publicAddress(one)]))
+  return script(
+    'giving DNS the addresses',
+    sh`${curl} --max-time 120 --unix-socket /run/appd.sock --json ${JSON.stringify({ folder })} localhost/v1/dns 2>&1 |
+  jq -Rr '(fromjson? // {error: {message: .}}).error | select(. and .code != 404) | .message'`,
+  )
+}
 
 /** `lackScript` prints the first thing that a new machine still lacks; nothing when it is ready. */
 export function lackScript(extensions: readonly string[]): Script {

@@ -15,7 +15,7 @@ import { DEFAULT_ARCH } from '#lib/architecture.ts'
 import type { Policy } from '#lib/firewall/policy.ts'
 import { printable } from '#lib/printable.ts'
 import type { AppStore } from '../store/store.ts'
-import type { Backups } from '../world.ts'
+import type { Backups, Dns } from '../world.ts'
 import { assumedImages, type ImageSources, planImages } from './deploy-images.ts'
 import { Refusal } from './refusal.ts'
 
@@ -43,6 +43,7 @@ export interface Planning extends ImageSources {
   /** Says why the system's fixes do not arrive. */
   warning?(): Promise<string | undefined>
   backups?: Backups | undefined
+  dns?: Pick<Dns, 'review'> | undefined
 }
 
 /** `readDeploy` checks the outer shape of a request. `translate` checks the project. @throws Refusal */
@@ -117,12 +118,23 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   const backups = revision?.data.length
     ? ((await planning.backups?.notesFor(cluster.app, revision)) ?? [])
     : []
+  const dns =
+    revision && needsProxy
+      ? await planning.dns?.review(revision, running, proxies?.withoutDns ?? [])
+      : undefined
   return {
     ...body,
-    notes: [...said.notes, ...said.reminders, ...body.notes, ...backups, ...lockNotes(unlocked)],
+    notes: [
+      ...said.notes,
+      ...said.reminders,
+      ...body.notes,
+      ...(dns?.notes ?? []),
+      ...backups,
+      ...lockNotes(unlocked),
+    ],
     ...(reminders.length > 0 && { reminders }),
     ...(warning && { warning }),
-    refusals: [...said.refusals, ...body.refusals],
+    refusals: [...said.refusals, ...body.refusals, ...(dns?.refusals ?? [])],
     unsent,
     wanted,
   }

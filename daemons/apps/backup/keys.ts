@@ -7,8 +7,10 @@ import { isWithin } from '#lib/apps/archive/manifest.ts'
 const MACHINES_OWN = ['/_orlop', '/coreos.com/updateengine', '/coreos.com/network']
 
 export const ALERTS_KEY = '/_orlop/alerts/settings'
+/** A trial does not get these, since they would act on the world as the real cluster does. */
+export const NOT_FOR_TRIALS = [ALERTS_KEY, '/_orlop/dns/settings']
 /** These keys and folders of ours go to a new cluster. */
-export const TRAVELLING = ['/_orlop/acme', '/_orlop/logins', ALERTS_KEY]
+export const TRAVELLING = ['/_orlop/acme', '/_orlop/logins', ...NOT_FOR_TRIALS]
 
 export type Api = 2 | 3
 

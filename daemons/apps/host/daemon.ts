@@ -20,7 +20,10 @@ import { oneOffRoutes } from '../api/host/one-off.ts'
 import { ApiServer } from '../api/host/server.ts'
 import { Sites, siteRoutes } from '../api/host/sites.ts'
 import { Traffic } from '../api/host/traffic.ts'
+import type { BackupRecords } from '../backup/host/records.ts'
 import { AppData } from '../data/host/data.ts'
+import type { Neighbours as DnsNeighbours } from '../dns/host/context.ts'
+import { openDns } from '../dns/host/parts.ts'
 import { Docker } from '../docker/host/docker.ts'
 import { Users } from '../docker/host/users.ts'
 import { LocalFleet } from '../fleet/host/fleet.ts'
@@ -59,16 +62,16 @@ export async function runDaemon(
     around,
     signal,
   )
-  const { machineId, keys, store, fleet, sites, images, data, ingress, mesh, backups, failover } = parts
+  const { machineId, keys, store, fleet, sites, images, data, ingress, mesh, backups, failover, dns } = parts
   const traffic = new Traffic({ ...own, haproxy: ingress.proxy.haproxy, minuteMs: around.roundMs })
   const apps = async () => allWithTraffic(...(await Promise.all([listing(parts), traffic.look()])))
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
-  const watchers = [alerts, backups]
+  const watchers = [alerts, backups, dns]
   const server = new ApiServer(
     [
       ...appRoutes(parts).concat(maintenanceRoute(parts), answersRoute(store, around.proxy.nameServer)),
-      ...[alerts, backups, failover, traffic].flatMap(part => part.routes),
-      ...drainRoutes({ store, fleet, ingress, restart }),
+      ...[alerts, backups, failover, traffic, dns].flatMap(part => part.routes),
+      ...drainRoutes({ store, fleet, ingress, restart, dns }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
       ...machineRoutes({ ...own, journal: around.journal }),
@@ -113,15 +116,22 @@ async function openParts(etcd: KeyStoreOptions, around: Surroundings, signal: Ab
   const data = openData({ root, machine, volumes: docker, log }, { sites, users, store })
   const imageParts = await openImageParts({ machineId, docker, keys, store, fleet, sites }, around, signal)
   const { images, courier, fetch } = imageParts
-  const { ingress, restart } = await servingParts({ machineId, keys, store, fleet }, around)
+  let records: BackupRecords | undefined
+  const isTrial = () => (records?.isFresh ? records.get('settings')?.isTrial === true : undefined)
+  const { ingress, restart, dns } = await servingParts(
+    { machineId, keys, store, fleet, isTrial },
+    around,
+    signal,
+  )
   const shared = { machine, keys, etcd, store, fleet, docker, data, users, signal }
   const isAbsent = (id: string): boolean => ingress.absences.values.has(id)
   const safeguards = await openSafeguards({ ...shared, images: imageParts.forBackups, isAbsent }, around)
+  records = safeguards.backups.records
   const starting = { images: { fetch }, view: () => fleet.view(), failover: safeguards.failover }
   const units = new Units({ root, docker, mesh, store, data, monitor, users, ...starting })
   const own = { root, machineId, keys, store, fleet, sites }
   const firewalls = new FirewallWatch(own)
-  const parts = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls }
+  const parts = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls, dns }
   return { own, parts, docker, units, monitor, restart, imageParts, onListing }
 }
 
@@ -166,20 +176,28 @@ function clusterParts(
   return { sites, monitor, fleet, onListing }
 }
 
-/** `servingParts` returns the proxy, and the part that stops it for a restart. */
-async function servingParts(
-  own: Pick<MonitorOptions, 'machineId' | 'keys'> & { store: AppStore; fleet: LocalFleet },
-  { root, roundMs, proxy: place, log }: Surroundings,
-) {
-  const ingress = new Ingress({ ...own, root, clock, place, lookMs: roundMs / LOOKS_PER_ROUND, log })
+/** `servingParts` returns the proxy, the DNS that leads to it, and the part that stops it for a restart. */
+async function servingParts(own: Omit<DnsNeighbours, 'hasProxy'>, around: Surroundings, signal: AbortSignal) {
+  const { root, roundMs, proxy: place, log } = around
+  const hasProxy = (id: string): boolean => ingress.view().reports.get(id)?.isInstalled === true
+  const dns = openDns({ ...own, hasProxy }, around, signal)
+  const ingress: Ingress = new Ingress({
+    ...own,
+    root,
+    clock,
+    place,
+    dns,
+    lookMs: roundMs / LOOKS_PER_ROUND,
+    log,
+  })
   const boot = await bootOf(root)
   const restart = new PlannedRestart({
-    ...{ ...own, boot, clock, log },
+    ...{ ...own, boot, clock, log, dns },
     absences: ingress.absences,
     proxy: ingress,
     timeFactor: place.timeFactor,
   })
-  return { ingress, restart }
+  return { ingress, restart, dns }
 }
 
 interface Running {

@@ -10,6 +10,7 @@ import type { Entries } from '../api/host/journal.ts'
 import type { AddressOf } from '../api/host/sites.ts'
 import type { BackupTools } from '../backup/host/context.ts'
 import { SYSTEM_TOOLS } from '../backup/host/system.ts'
+import type { DnsPlace } from '../dns/host/context.ts'
 import type { ProxyPlace } from '../ingress/host/haproxy.ts'
 import { lastLines } from './journal.ts'
 
@@ -30,6 +31,8 @@ export interface Surroundings {
   proxy: ProxyPlace
   /** Without it, the machine lacks the extension backup. */
   backup?: BackupTools
+  /** Absent on a machine. */
+  dns?: DnsPlace | undefined
   lastLines: typeof lastLines
   journal: Entries
   log(line: string): void

@@ -5,6 +5,7 @@ import type { Wants } from '#lib/apps/ingress/wants.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import type { Clock } from '#lib/time/clock.ts'
 import { KeyFolder } from '../store/folder.ts'
+import type { Dns } from '../world.ts'
 import {
   type Answer,
   answered,
@@ -29,6 +30,7 @@ export interface CertificatesOptions {
   /** The time of day, which certificates and other machines go by. */
   now(): number
   ask(request: Request): Promise<Answer>
+  readiness?: Dns['readiness'] | undefined
   onChange(): void
   log(line: string): void
 }
@@ -77,13 +79,16 @@ export class Certificates {
 
   /** Asks the authority about each host that is due and that no other machine has claimed. */
   async renew(hosts: () => Wants['hosts'], signal: AbortSignal): Promise<void> {
-    const { now, ask, log } = this.#options
+    const { now, ask, readiness, log } = this.#options
     for (const host of hosts().keys()) {
       const [source, account] = [hosts().get(host), this.account]
       if (signal.aborted || account === undefined || source === undefined || 'pem' in source) continue
       const before = (this.folder.values.get(host) as Order | undefined) ?? NO_ORDER
-      if (!isDue(before, source.url, now(), source.deploys)) continue
-      const order = claimed(before, source.url, now(), source.deploys)
+      const { isReady = true, changedAt } = readiness?.(host) ?? {}
+      // New records count like a deploy. No app has a dot in its name.
+      const deploys = { ...source.deploys, ...(changedAt && { '.dns': changedAt }) }
+      if (!isReady || !isDue(before, source.url, now(), deploys)) continue
+      const order = claimed(before, source.url, now(), deploys, host)
       const index = await this.#write(host, encodeRecord(order), keptSeconds(order, now()))
       if (index === undefined) continue
       const pem = isWornOut(order, now()) ? '' : order.pem

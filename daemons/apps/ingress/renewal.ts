@@ -1,6 +1,7 @@
 // When an authority is asked, and what is kept of its answer: docs/protocols/apps-ingress.md, "Certificates".
 
 import { createPublicKey, hash } from 'node:crypto'
+import { isWildcardHost } from '#lib/apps/ingress/hosts.ts'
 import { lifeOf } from '#lib/apps/ingress/pem.ts'
 import { type Deploys, nextTryOf, type Order } from '#lib/apps/ingress/records.ts'
 import { printable } from '#lib/printable.ts'
@@ -20,7 +21,8 @@ const RETRY_MS_MAX = 120 * MINUTE_MS
 const RETRY_MS_PER_HOST = 72_000
 /** An order ends within this time. If its machine dies, another takes over a little later. */
 export const ORDER_MS_MAX = 3 * MINUTE_MS
-const CLAIM_MS = ORDER_MS_MAX + MINUTE_MS
+/** That of a wildcard also waits for the provider and its name servers. */
+export const DNS_ORDER_MINUTES_MAX = 12
 const WHY_LENGTH_MAX = 500
 
 export interface Request {
@@ -43,9 +45,15 @@ export function isDue(order: Order, url: string, now: number, deploys?: Deploys)
 }
 
 /** `claimed` returns the order as a machine writes it before it asks, so that no other does, even for a deploy. */
-export function claimed(order: Order, url: string, now: number, deploys: Deploys = {}): Order {
+export function claimed(order: Order, url: string, now: number, deploys: Deploys = {}, host = ''): Order {
   const fresh = order.url !== url && { url, failures: 0, why: '', forgivenAt: 0 }
-  return { ...order, ...fresh, deploys, dueAt: now + CLAIM_MS, earliestAt: now + CLAIM_MS }
+  const dueAt = now + orderMsOf(host) + MINUTE_MS
+  return { ...order, ...fresh, deploys, dueAt, earliestAt: dueAt }
+}
+
+/** `orderMsOf` returns the time within which the order for a host ends. */
+export function orderMsOf(host: string): number {
+  return isWildcardHost(host) ? DNS_ORDER_MINUTES_MAX * MINUTE_MS : ORDER_MS_MAX
 }
 
 /** `isWornOut` tells whether a new certificate is needed, whatever the authority thinks of the old one. */
@@ -105,6 +113,8 @@ export function whyOf(errors: string, host: string): string {
 
 /** Let's Encrypt prefers IPv6, and begins its reason with the address that it has tried. */
 function dnsHint(detail: string, host: string): string {
+  if (isWildcardHost(host))
+    return "check that the registrar names the provider's name servers, then deploy again"
   const rule = `${host} must lead to port 80 of machines with the extension ingress`
   const address = /^(?:During secondary validation: )?([\da-f]*:[\da-f]*:[\da-f:]*): /.exec(detail)?.[1]
   if (address !== undefined) return `${rule}. Correct or delete its AAAA record ${address}, then deploy again`

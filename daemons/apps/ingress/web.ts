@@ -2,6 +2,7 @@
 
 import { isWildcardHost, normalHost, wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import type { Wants } from '#lib/apps/ingress/wants.ts'
+import { HEALTH_PATH } from '#lib/apps/ingress/wants.ts'
 import { DIRECT_VISITOR, FORWARDING_HEADERS, trustRules } from './forwarded.ts'
 import { ROUTE_LIMIT } from './limits.ts'
 import { routeLog, UNKNOWN_LOG } from './log.ts'
@@ -19,8 +20,6 @@ interface WebInput {
   leftOut?: readonly string[]
 }
 
-/** Load balancers ask for this path, with any host. The extension's script `stop` looks for it. */
-const HEALTH_PATH = '/.well-known/orlop/health'
 const RETRY_AFTER_SECONDS = 30
 
 /** `webSections` returns the frontend, which begins with `settings`, and its backends. @throws UserError */

@@ -100,6 +100,15 @@ export class Lease {
     return this.#isSuspect && !this.isHeld ? SUSPECT_MS : renewMs
   }
 
+  /** Asks a quorum. `isHeld` may be true for a whole TTL after this machine was cut off. */
+  async isConfirmed(): Promise<boolean> {
+    const ask = (late: AbortSignal) => this.#keys.get(this.#key, { quorum: true }, late)
+    const holder = await within(this.#clock, TTL_SECONDS * RENEW_MS_PER_SECOND, ask).catch(error => {
+      if (!hasCode(error, ErrorCode.keyNotFound)) throw error
+    })
+    return this.isHeld && holder?.node.value === this.#machineId
+  }
+
   /** Gives the lease up. If etcd fails, it runs out by itself. */
   async release(signal: AbortSignal): Promise<void> {
     if (!this.isHeld) return

@@ -10,7 +10,7 @@ import type { Clock } from '#lib/time/clock.ts'
 import { Wakeup } from '#lib/time/wakeup.ts'
 import type { KeyFolder } from '../store/folder.ts'
 import { type AppStore, StoreAway } from '../store/store.ts'
-import type { Fleet } from '../world.ts'
+import type { Dns, Fleet } from '../world.ts'
 
 /** A restart is called off if its caller is silent for this long. It may have been killed. */
 const SILENCE_MS_MAX = 5 * 60_000
@@ -28,6 +28,7 @@ export interface RestartOptions {
   fleet: Pick<Fleet, 'view'> & Required<Pick<Fleet, 'setMetadata'>>
   absences: Pick<KeyFolder<Absence>, 'values' | 'write' | 'remove'>
   proxy: { stop(): Promise<void>; resume(): void }
+  dns?: Pick<Dns, 'awaited'>
   clock: Clock
   timeFactor?: number | undefined
   log(line: string): void
@@ -40,7 +41,7 @@ export interface RestartOptions {
 export class PlannedRestart {
   readonly #options: RestartOptions
   readonly #wakeup = new Wakeup()
-  #plan: { watch: DrainWatch; askedAt: number } | undefined
+  #plan: { watch: DrainWatch; beganAt: number; askedAt: number } | undefined
 
   constructor(options: RestartOptions) {
     this.#options = options
@@ -56,12 +57,12 @@ export class PlannedRestart {
 
   /** Drains the machine, and names what has yet to move. The caller asks again. @throws StoreAway, UserError */
   async drain(): Promise<string[]> {
-    const { store, fleet } = this.#options
-    const watch = this.#renew()
+    const { machineId, store, fleet, dns, clock } = this.#options
+    const { watch, beganAt } = this.#renew()
     await this.#mark()
     const [apps, view] = [store.apps(), fleet.view()]
     if (apps === undefined || view === undefined) throw new StoreAway('etcd does not answer')
-    return watch.pending(apps.values(), view)
+    return [...watch.pending(apps.values(), view), ...(dns?.awaited(machineId, clock.now() - beganAt) ?? [])]
   }
 
   /** Stops the proxy, and has the other proxies hold the requests for apps whose home this is. */
@@ -101,11 +102,12 @@ export class PlannedRestart {
     }
   }
 
-  #renew(): DrainWatch {
+  #renew(): { watch: DrainWatch; beganAt: number } {
     const { machineId, clock, log } = this.#options
     if (this.#plan === undefined) log('draining this machine for a restart')
-    this.#plan = { watch: this.#plan?.watch ?? new DrainWatch(machineId), askedAt: clock.now() }
-    return this.#plan.watch
+    const { watch = new DrainWatch(machineId), beganAt = clock.now() } = this.#plan ?? {}
+    this.#plan = { watch, beganAt, askedAt: clock.now() }
+    return this.#plan
   }
 
   async #mark(): Promise<void> {

@@ -4,6 +4,7 @@ import type { Command, Context } from '../command.ts'
 import { Failure } from '../io.ts'
 import { ALERT_COMMANDS } from './apps-alerts.ts'
 import { BACKUP_COMMANDS } from './apps-backups.ts'
+import { DNS_COMMAND } from './apps-dns.ts'
 import { DRAIN_COMMANDS } from './apps-drain.ts'
 import { flag, list, YES } from './apps-flags.ts'
 import { LOGIN_COMMANDS } from './apps-logins.ts'
@@ -139,6 +140,7 @@ fleetctl rollback shop 3`,
   ...LOGIN_COMMANDS,
   ...DRAIN_COMMANDS,
   ...ALERT_COMMANDS,
+  DNS_COMMAND,
   ...BACKUP_COMMANDS,
   ...REACH_COMMANDS,
   MAINTENANCE_COMMAND,

@@ -1,4 +1,5 @@
 import type { Arch } from '../architecture.ts'
+import type { DnsBody } from '../dns/shapes.ts'
 import type { Protocol } from '../firewall/policy.ts'
 import type { BackupsBody } from './backup/shapes.ts'
 import type { FailoverBody } from './failover/status.ts'
@@ -202,6 +203,8 @@ export interface AppsBody {
   unreadable: { name: string; reason: string }[]
   /** Absent if no machine has made backups. */
   backups?: BackupsBody
+  /** Absent while no DNS provider is set. */
+  dns?: DnsBody
 }
 
 export interface AppBody {

@@ -2,6 +2,7 @@ import { backupTroubles } from '../apps/backup/troubles.ts'
 import { APPS_UNIT } from '../apps/names.ts'
 import { appTroubles, moveOf } from './apps.ts'
 import { etcdTroubles, updateTroubles } from './cluster.ts'
+import { dnsTroubles } from './dns.ts'
 import { builderTroubles, unseenWarnings } from './fixes.ts'
 import { knownMachines, machineTroubles } from './machines.ts'
 import { isUp, lockHolderOf, restartingOf, type Seen } from './seen.ts'
@@ -41,6 +42,7 @@ export function troublesOf(seen: Seen, now: number): Trouble[] {
     ...ofApps,
     ...ofUnits,
     ...ofBackups(seen, now),
+    ...dnsTroubles(seen.apps?.dns),
     ...updateTroubles(seen, now),
     ...builderTroubles(seen, now),
   ]

@@ -18,6 +18,8 @@ export interface AppdSettings {
   ports: Record<string, number>
   /** Without it, the machine lacks the extension ingress. */
   proxy?: Pick<ProxyPlace, 'nameServer' | 'addresses' | 'webOffset' | 'haproxy' | 'uacme'> | undefined
+  /** The port of the mock's name servers, and by each IP address of fleet that of its proxy. */
+  zone?: { port: number; proxies: Record<string, string> } | undefined
 }
 
 /** `journalFile` names the file that stands in for a unit's journal. */
@@ -26,7 +28,7 @@ export function journalFile(root: string, unit: string): string {
 }
 
 if (import.meta.main) {
-  const { port, ports, proxy, ...settings } = JSON.parse(process.argv[2]!) as AppdSettings
+  const { port, ports, proxy, zone, ...settings } = JSON.parse(process.argv[2]!) as AppdSettings
   const { root } = settings
   const ending = new AbortController()
   process.once('SIGTERM', () => ending.abort())
@@ -52,6 +54,11 @@ if (import.meta.main) {
           })
           if (status !== 200) throw new UserError(`ingress.service does not ${verb}`)
         },
+      },
+      dns: {
+        webOf: ip => ({ host: zone!.proxies[ip]!, port: proxy!.webOffset + 80 }),
+        resolvers: [`127.0.0.1:${zone?.port}`],
+        port: zone?.port ?? 0,
       },
       addressOf: ip => ({ host: '127.0.0.1', port: ports[ip]! }),
       lastLines: async (unit, count) =>

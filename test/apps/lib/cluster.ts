@@ -33,6 +33,7 @@ export interface AppMachine {
   appd?: ChildProcess
   /** They count from the next start of its appd. */
   proxy?: AppdSettings['proxy']
+  zone?: AppdSettings['zone']
   env?: NodeJS.ProcessEnv
 }
 
@@ -90,9 +91,18 @@ export class AppCluster {
 
   /** Returns when the daemon answers. */
   async startAppd(machine: AppMachine, roundMs = ROUND_MS): Promise<ChildProcess> {
-    const { root, name: hostName, port, docker, proxy, env } = machine
+    const { root, name: hostName, port, docker, proxy, zone, env } = machine
     const ports = Object.fromEntries(this.machines.map(({ fleet, port }) => [fleet.ip, port]))
-    const settings: AppdSettings = { root, hostName, docker: docker.command, roundMs, port, ports, proxy }
+    const settings: AppdSettings = {
+      root,
+      hostName,
+      docker: docker.command,
+      roundMs,
+      port,
+      ports,
+      proxy,
+      zone,
+    }
     const words = ['--disable-warning=ExperimentalWarning', `${import.meta.dirname}/appd.ts`]
     const appd = spawn(process.execPath, [...words, JSON.stringify(settings)], {
       env: { ...process.env, ...env },

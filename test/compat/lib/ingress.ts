@@ -56,7 +56,9 @@ export interface PebbleOptions {
   folder: string
   /** Where it looks for the answers to challenges, on the addresses that `addressesOf` gives. */
   httpPort: number
-  addressesOf(name: string): string[] | undefined
+  addressesOf?(name: string): string[] | undefined
+  /** A name server on the loopback, which it asks instead. */
+  dnsPort?: number
   /** The address under which its clients reach the host's loopback. */
   host?: string
   lifeSeconds?: number
@@ -83,6 +85,7 @@ export class Pebble {
     folder,
     httpPort,
     addressesOf,
+    dnsPort,
     host = '127.0.0.1',
     lifeSeconds = 90 * 86_400,
   }: PebbleOptions) {
@@ -104,8 +107,8 @@ export class Pebble {
     await writeFile(privateKey!, key)
     await writeFile(config!, JSON.stringify({ pebble: settings }))
     const pebble = new Pebble(`https://${host}:${port}/dir`, ca)
-    pebble.#names = await serveNames(addressesOf)
-    const words = ['-config', config!, '-dnsserver', `127.0.0.1:${pebble.#names.address().port}`]
+    if (dnsPort === undefined) pebble.#names = await serveNames(addressesOf!)
+    const words = ['-config', config!, '-dnsserver', `127.0.0.1:${dnsPort ?? pebble.#names!.address().port}`]
     const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '0', PEBBLE_AUTHZREUSE: '0' }
     const program = join((await openOriginals('pebble')).programs, 'pebble')
     const child = spawn('setpriv', ['--pdeathsig', 'KILL', program, ...words], {

@@ -63,9 +63,23 @@ export class Duty {
   readonly lease: Lease
   #isTired = false
 
-  constructor(job: string, { keys, machineId }: Neighbours, { roundMs, log }: Place) {
+  /** @param isUnreachable the lease of such a holder is taken early */
+  constructor(
+    job: string,
+    { keys, machineId }: Pick<Neighbours, 'keys' | 'machineId'>,
+    { roundMs, log }: Pick<Place, 'roundMs' | 'log'>,
+    isUnreachable?: (machineId: string) => boolean,
+  ) {
     const ttlSeconds = Math.max(TTL_SECONDS_MIN, Math.round(roundMs / LOOKS_PER_MINUTE / 1000))
-    this.lease = new Lease(job, { keys, clock, machineId, log, job, ttlSeconds })
+    this.lease = new Lease(job, {
+      keys,
+      clock,
+      machineId,
+      log,
+      job,
+      ttlSeconds,
+      ...(isUnreachable && { isUnreachable }),
+    })
   }
 
   stepDown(): void {
@@ -82,5 +96,27 @@ export class Duty {
       await clock.sleep(2 * pauseMs, signal)
       this.#isTired = false
     }
+  }
+}
+
+/** `Switch` runs a loop while it is on. A new run begins only after the last has ended. */
+export class Switch {
+  readonly #signal: AbortSignal
+  readonly #run: (until: AbortSignal) => Promise<void>
+  #on: AbortController | undefined
+  #last = Promise.resolve()
+
+  constructor(signal: AbortSignal, run: (until: AbortSignal) => Promise<void>) {
+    this.#signal = signal
+    this.#run = run
+  }
+
+  set(isOn: boolean): void {
+    if (isOn === (this.#on !== undefined)) return
+    this.#on?.abort()
+    this.#on = isOn ? new AbortController() : undefined
+    if (this.#on === undefined) return
+    const until = AbortSignal.any([this.#signal, this.#on.signal])
+    this.#last = this.#last.then(() => this.#run(until))
   }
 }

@@ -10,7 +10,7 @@ import type { Route } from '../../api/host/server.ts'
 import { KeyFolder } from '../../store/folder.ts'
 import type { Watcher } from '../../world.ts'
 import { ALERTS_KEY, decodeSettings, encodeSettings, isSet, type Settings } from '../settings.ts'
-import { Complaints, LOOKS_PER_MINUTE, METRICS_FILE, type Neighbours, type Place } from './common.ts'
+import { Complaints, LOOKS_PER_MINUTE, METRICS_FILE, type Neighbours, type Place, Switch } from './common.ts'
 import type { Observer } from './observer.ts'
 
 const COPY_FILE = '/var/lib/appd/alerts.json'
@@ -94,28 +94,6 @@ function routesOf(neighbours: Neighbours, around: Place, observer: () => Promise
       (await load()).change(neighbours, around, await exchange.json()),
     ),
   ]
-}
-
-/** `Switch` runs a loop while it is on. A new run begins only after the last has ended. */
-class Switch {
-  readonly #signal: AbortSignal
-  readonly #run: (until: AbortSignal) => Promise<void>
-  #on: AbortController | undefined
-  #last = Promise.resolve()
-
-  constructor(signal: AbortSignal, run: (until: AbortSignal) => Promise<void>) {
-    this.#signal = signal
-    this.#run = run
-  }
-
-  set(isOn: boolean): void {
-    if (isOn === (this.#on !== undefined)) return
-    this.#on?.abort()
-    this.#on = isOn ? new AbortController() : undefined
-    if (this.#on === undefined) return
-    const until = AbortSignal.any([this.#signal, this.#on.signal])
-    this.#last = this.#last.then(() => this.#run(until))
-  }
 }
 
 /** `SettingsCopy` keeps the settings on disk, for a daemon that starts while etcd is away. */

@@ -31,7 +31,7 @@ import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
 import type { Mesh } from '../../units/host/mesh.ts'
-import type { Backups, Failover } from '../../world.ts'
+import type { Backups, Dns, Failover } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { dryRun } from '../dry-run.ts'
 import { readRedeploy, redeploy } from '../redeploy.ts'
@@ -71,6 +71,7 @@ export interface Parts {
   mesh?: Pick<Mesh, 'unreachable'>
   backups?: Backups
   failover?: Failover
+  dns?: Dns
   firewalls?: FirewallWatch
   keys?: Pick<KeyStore, 'get'>
 }
@@ -154,6 +155,7 @@ function planningOf(parts: Parts) {
     holders: name => holdersOf(parts, name),
     contents: paths => parts.sites.contents(app, paths),
     backups: parts.backups,
+    dns: parts.dns,
     warning: async () =>
       parts.keys && fixesWarning(await readReport(parts.keys), () => machineVersions(parts)),
     unlocked: () => unlockedMachines(parts),
@@ -236,8 +238,9 @@ export async function listing(parts: Parts): Promise<AppsBody> {
   const { store, fleet } = parts
   await firewallsFor(parts, await allApps(store), FIREWALLS_AGE_MS_MAX)
   const [view, apps] = [await fleet.look(), await allApps(store)]
-  const backups = parts.backups?.describe(apps)
+  const [backups, dns] = [parts.backups?.describe(apps), parts.dns?.describe(view)]
   return {
+    ...(dns && { dns }),
     ...(backups && { backups }),
     apps: apps.map(app => describe(parts, app, view)),
     unreadable: [...store.unreadable()].map(([name, reason]) => ({ name, reason })),

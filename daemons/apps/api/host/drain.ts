@@ -9,6 +9,7 @@ import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import type { PlannedRestart } from '../../restart/restart.ts'
 import type { AppStore } from '../../store/store.ts'
+import type { Dns } from '../../world.ts'
 import { Refusal } from '../refusal.ts'
 import { allApps } from './apps.ts'
 import type { Route } from './server.ts'
@@ -22,6 +23,7 @@ interface Parts {
   fleet: LocalFleet
   ingress: Ingress
   restart: PlannedRestart
+  dns?: Pick<Dns, 'awaited'>
 }
 
 /** `drainRoutes` serves `fleetctl drain`, and this machine's locksmith. */
@@ -82,19 +84,20 @@ export function drainRoutes(parts: Parts): Route[] {
 
 /** The client bounds this wait: it ends when the client leaves. */
 async function untilDrained(
-  { store, fleet }: Parts,
+  { store, fleet, dns }: Parts,
   id: string,
   progress: (line: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const watch = new DrainWatch(id)
-  const lateAt = performance.now() + MARK_MS_MAX
+  const beganAt = performance.now()
   for (let said = ''; !signal.aborted; await pause(LOOK_MS)) {
     const [apps, view] = [await allApps(store), await fleet.look()]
     const machine = view.machines.get(id)
-    const waiting = watch.pending(apps, view).join(', ')
+    const waitedMs = performance.now() - beganAt
+    const waiting = [...watch.pending(apps, view), ...(dns?.awaited(id, waitedMs) ?? [])].join(', ')
     if (waiting === '') return
-    if (machine !== undefined && !isDrained(machine) && performance.now() > lateAt)
+    if (machine !== undefined && !isDrained(machine) && waitedMs > MARK_MS_MAX)
       throw new Refusal(409, `${machine.name} is not drained any more`)
     if (waiting !== said) progress(waiting)
     said = waiting

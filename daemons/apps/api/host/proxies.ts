@@ -18,11 +18,21 @@ interface Parts {
 
 /** `proxiesOf` asks the machines themselves, because their reports in etcd exist only once an app has a port. */
 export async function proxiesOf({ fleet, sites, ingress }: Parts): Promise<Proxies> {
-  const proxies: Required<Proxies> = { having: [], lacking: [], older: [], withoutRules: [], failed: [] }
+  const proxies: Required<Proxies> = {
+    having: [],
+    lacking: [],
+    older: [],
+    withoutRules: [],
+    withoutDns: [],
+    failed: [],
+  }
   const ask = async ({ id, name }: Home): Promise<void> => {
     const peer = { ...sites.peer(id), signal: AbortSignal.timeout(PROXIES_MS_MAX) }
-    const { isInstalled, knowsRules } = (await json(await open(peer, 'GET', '/v1/site/ingress'))) as ProxyBody
+    const { isInstalled, knowsRules, knowsDns } = (await json(
+      await open(peer, 'GET', '/v1/site/ingress'),
+    )) as ProxyBody
     if (isInstalled && !knowsRules) proxies.withoutRules.push(name)
+    if (isInstalled && !knowsDns) proxies.withoutDns.push(name)
     proxies[isInstalled ? 'having' : 'lacking'].push(name)
     const report = ingress.view().reports.get(id)
     if (isInstalled && report !== undefined && !report.knowsChoices) proxies.older.push(name)

@@ -3,7 +3,7 @@ import type { ClusterManifest } from '#lib/apps/backup/manifest.ts'
 import { UserError } from '#lib/errors.ts'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
 import { EtcdClient } from '#lib/etcd/host/client.ts'
-import { ALERTS_KEY, type Api, isUsersKey, keysFile, type SavedKey } from '../keys.ts'
+import { type Api, isUsersKey, keysFile, NOT_FOR_TRIALS, type SavedKey } from '../keys.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import { linkOf } from '../worker/host/link.ts'
 import type { Context } from './context.ts'
@@ -26,8 +26,8 @@ export async function writeKeys(
   { isTrial, hasKeys, replaces = false }: { isTrial: boolean; hasKeys: boolean; replaces?: boolean },
 ): Promise<void> {
   for (const [key, value] of Object.entries(manifest.keys)) {
-    // A trial that is made real gets its alerts then.
-    if (key === ALERTS_KEY ? isTrial : hasKeys) continue
+    // A trial that is made real gets them then.
+    if (NOT_FOR_TRIALS.includes(key) ? isTrial : hasKeys) continue
     const ttl = key.startsWith('/_orlop/acme/') &&
       !key.endsWith('/account_key') && { ttlSeconds: CERTIFICATE_SECONDS }
     await context.keys

@@ -212,9 +212,11 @@ export function todoOf(
   const hosts = [...new Set(revisions.flatMap(allRoutes).map(({ host }) => host))]
   const pinned = units.filter(isPinned).map(({ name }) => name)
   const hasPulls = entries.some(({ wanted }) => wanted.services.some(({ image }) => !image.isSent))
+  const hasDns = Object.keys(keys).some(key => key.startsWith('/_orlop/dns/'))
   const hasLogins = Object.keys(keys).some(key => key.startsWith('/_orlop/logins/'))
   return [
-    hosts.length > 0 && `point the DNS records of ${hosts.join(', ')} at the new machines`,
+    hosts.length > 0 &&
+      `point the DNS records of ${hosts.join(', ')} at the new machines${hasDns ? ', by fleetctl dns --take NAME unless this is a trial' : ''}`,
     pinned.length > 0 &&
       `${pinned.join(', ')}: submitted but not started, because of a MachineID that no machine has now`,
     hasPulls &&

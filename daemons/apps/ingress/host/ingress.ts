@@ -19,7 +19,7 @@ import { Wakeup } from '#lib/time/wakeup.ts'
 import { openAbsences } from '../../restart/absences.ts'
 import { KeyFolder } from '../../store/folder.ts'
 import type { AppStore } from '../../store/store.ts'
-import type { Fleet } from '../../world.ts'
+import type { Dns, Fleet } from '../../world.ts'
 import { Certificates } from '../certificates.ts'
 import type { Request } from '../renewal.ts'
 import type { ProxyPlace } from './haproxy.ts'
@@ -40,6 +40,7 @@ export interface IngressOptions {
   fleet: Pick<Fleet, 'view'> & Partial<Pick<Fleet, 'onChange'>>
   clock: Clock
   place: ProxyPlace
+  dns?: Pick<Dns, 'readiness' | 'prove'>
   /** How often held ports, the proxy and the certificates' times are looked at. */
   lookMs: number
   log(line: string): void
@@ -67,7 +68,7 @@ export class Ingress {
   #serving: Promise<unknown> = Promise.resolve()
 
   constructor(options: IngressOptions) {
-    const { keys, clock, log, place, root } = options
+    const { keys, clock, log, place, root, dns } = options
     const onChange = (): void => {
       for (const wakeup of this.#wakeups) wakeup.request()
       for (const listener of [...this.#listeners]) listener()
@@ -81,8 +82,9 @@ export class Ingress {
       decode: text => decodeRecord(text, NO_PROXY),
     })
     this.absences = openAbsences(keys, clock, () => this.#lookAround())
-    const ask = (request: Request) => askAuthority(request, `${root}/run/acme`, place)
-    this.#certificates = new Certificates({ keys, clock, log, onChange, ask, now: Date.now })
+    const ask = (request: Request) => askAuthority(request, `${root}/run/acme`, place, dns)
+    const readiness = dns?.readiness
+    this.#certificates = new Certificates({ keys, clock, log, onChange, ask, readiness, now: Date.now })
   }
 
   view(): IngressView {
@@ -91,7 +93,12 @@ export class Ingress {
 
   /** Says whether this machine's proxy serves all that the apps want. */
   async state(): Promise<ProxyBody> {
-    return { isInstalled: await this.proxy.haproxy.isInstalled(), ...this.#state, knowsRules: true }
+    return {
+      isInstalled: await this.proxy.haproxy.isInstalled(),
+      ...this.#state,
+      knowsRules: true,
+      knowsDns: true,
+    }
   }
 
   /** Stops the proxy until `resume`. It returns when the requests are finished. */

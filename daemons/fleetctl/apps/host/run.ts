@@ -45,6 +45,7 @@ const RUNS: Readonly<Record<string, Run>> = {
   move: async (context, appd) => (await import('./restore.ts')).move(context, appd),
   recover: async (context, appd) => (await import('./restore.ts')).recover(context, appd),
   alerts: async (context, appd) => (await import('./alerts.ts')).alerts(context, appd),
+  dns: async (context, appd) => (await import('./dns.ts')).dns(context, appd),
 }
 
 /** `runApps` runs one of the commands for apps. */

@@ -120,6 +120,8 @@ export function leftBehind({ keys }: ClusterManifest): string[] {
       `the logins for ${registries.join(', ')} stay behind: revoke them, and run fleetctl login with new ones`,
     names.some(key => key.startsWith('/_orlop/alerts/')) &&
       'the URLs of alerts stay behind: revoke them, and run fleetctl alerts --to URL with new ones',
+    names.some(key => key.startsWith('/_orlop/dns/')) &&
+      'the token for DNS stays behind: revoke it, check all records of its zones, and run fleetctl dns --provider PROVIDER with a new one',
     names.some(key => key.startsWith('/_orlop/acme/')) &&
       'the certificates and the ACME account stay behind, and new ones are ordered: have the old ones revoked',
   ].filter(line => line !== false)

@@ -45,6 +45,8 @@ export interface ProxyBody {
   why?: string
   /** As in `ProxyReport`. */
   knowsRules?: boolean
+  /** It orders the certificates of wildcards, and leaves DNS before a restart. */
+  knowsDns?: boolean
 }
 
 export interface ServingBody {

@@ -50,9 +50,14 @@ export function toText({ protocol, service, target, redirect }: Route): string {
   return `${protocol === undefined ? '' : `${protocol}://`}${service}:${target}`
 }
 
-/** `flagValue` writes `NAME=VALUE` for a command line, where a shell would expand the star of a wildcard. */
+/** `flagWord` writes a word for a command line, where a shell would expand the star of a wildcard. */
+export function flagWord(word: string): string {
+  return word.includes('*') ? `'${word}'` : word
+}
+
+/** `flagValue` is `flagWord` for `NAME=VALUE`. */
 export function flagValue(name: string, value = ''): string {
-  return name.includes('*') ? `'${name}=${value}'` : `${name}=${value}`
+  return flagWord(`${name}=${value}`)
 }
 
 /** `/api/` matches the same requests as `/api`. `/api//` matches fewer, and so stays. */

@@ -9,6 +9,8 @@ import { placeOf } from './spelling.ts'
 
 export const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory'
 export const [HTTP_PORT, HTTPS_PORT] = [80, 443]
+/** Load balancers and DNS ask for this path, with any host. The extension's script `stop` looks for it. */
+export const HEALTH_PATH = '/.well-known/orlop/health'
 
 type Way = Pick<Route, 'service' | 'target' | 'protocol'>
 

@@ -19,6 +19,8 @@ export interface Proxies {
   older?: string[]
   /** Those whose proxy does not know the rules of x-routes. */
   withoutRules?: string[]
+  /** Those that cannot order the certificate of a wildcard. */
+  withoutDns?: string[]
   /** The hosts whose last order has failed, with the authority that was asked. */
   failed?: { host: string; url: string }[]
 }

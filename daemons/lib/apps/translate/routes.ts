@@ -1,5 +1,5 @@
 import { nearest } from '../../text/nearest.ts'
-import { hasValidLabels, isExampleHost, isPrivateHost, isWildcardHost } from '../ingress/hosts.ts'
+import { hasValidLabels, isExampleHost, isPrivateHost } from '../ingress/hosts.ts'
 import { lacksIssuer } from '../ingress/pem.ts'
 import { allRoutes } from '../ingress/rules.ts'
 import { flagValue, placeOf, readFrom, readTo } from '../ingress/spelling.ts'
@@ -34,7 +34,7 @@ export function routesOf(
     const { from, to, redirect, isCompressed, complain } = wanted
     const way =
       to === undefined ? { service: '', target: 0, ...(redirect && { redirect }) } : wayOf(to, drafts)
-    const problem = fromProblem(from, choices)
+    const problem = fromProblem(from)
     if (problem !== undefined) complain('from', problem)
     else if ('why' in way) complain('to', way)
     else {
@@ -87,15 +87,9 @@ function wantedOf({ input: { choices }, report }: Context, entries: readonly Rou
   return [...new Map([...inFile, ...flagged]).values()]
 }
 
-function fromProblem(from: RouteEntry['from'], choices: Choices): Problem | undefined {
-  if (from.isPlain) return undefined
-  if (/^[\d.]+$/.test(from.host))
-    return { why: 'HTTPS needs a name', wayOut: `Write http://${placeOf(from)}` }
-  if (!isWildcardHost(from.host) || 'pem' in sourceOf({ choices }, from.host)) return undefined
-  return {
-    why: 'the cluster orders no certificate for a wildcard',
-    wayOut: `Give yours by --certificate ${flagValue(from.host, 'FILE')}`,
-  }
+function fromProblem(from: RouteEntry['from']): Problem | undefined {
+  if (from.isPlain || !/^[\d.]+$/.test(from.host)) return undefined
+  return { why: 'HTTPS needs a name', wayOut: `Write http://${placeOf(from)}` }
 }
 
 function wayOf(
@@ -124,7 +118,7 @@ function hostProblem(route: Route, choices: Choices): Problem | undefined {
   if (!asksLetsEncrypt(route, choices) || !isPrivateHost(host)) return undefined
   return {
     why: `${host} is not a public name, so Let's Encrypt gives it no certificate`,
-    wayOut: `Write http://${placeOf(route)}, or add --certificate ${host}=FILE or --acme URL`,
+    wayOut: `Write http://${placeOf(route)}, or add --certificate ${flagValue(host, 'FILE')} or --acme URL`,
   }
 }
 

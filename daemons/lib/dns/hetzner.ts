@@ -1,7 +1,7 @@
 // The zones of Hetzner's Cloud API. The records of one name and type are a set with one TTL. Each change of a set
 // starts an action, which takes about 20 s and can still fail. Many may run at once.
 
-import { fieldsOf } from '#lib/object.ts'
+import { fieldsOf } from '../object.ts'
 import { type DnsRecord, type Link, type Provider, ProviderError, type Zone } from './provider.ts'
 import {
   type Fields,

@@ -1,7 +1,7 @@
 // What the providers' files share. They trust no reply, because a zone that is read wrongly is also written wrongly.
 
-import { isObject } from '#lib/object.ts'
-import { printable } from '#lib/printable.ts'
+import { isObject } from '../object.ts'
+import { printable } from '../printable.ts'
 import { type DnsRecord, ProviderError, type Reply, type Zone } from './provider.ts'
 
 export type Fields = Record<string, unknown>

@@ -1,6 +1,6 @@
 // Cloudflare's API v4. Each record has an id, and a change is stored when its request returns.
 
-import { fieldsOf } from '#lib/object.ts'
+import { fieldsOf } from '../object.ts'
 import type { DnsRecord, Link, Provider, Zone } from './provider.ts'
 import {
   type Fields,

@@ -1,0 +1,53 @@
+// The part of `create --dns` before any server is erased, and after the deploy.
+
+import type { AppsBody } from '#lib/apps/shapes.ts'
+import { accountFrom } from '#lib/dns/account.ts'
+import { openProvider } from '#lib/dns/host/open.ts'
+import { tryWriting, zonesFor } from '#lib/dns/zones.ts'
+import { describeFailure } from '#lib/errors.ts'
+import { hostState } from '../dns.ts'
+import { jsonOf } from '../script.ts'
+import { APPS } from '../scripts/members.ts'
+import { installed } from '../settings.ts'
+import { firstToAnswer } from './reach.ts'
+import { type Look, type Session, shown, until } from './session.ts'
+
+/** The order of a wildcard may take twelve minutes. */
+const CERTIFICATES_MS_MAX = 15 * 60_000
+
+/** `whyNoDns` tests the token from this computer, for these hosts. A dry run only reads. */
+export async function whyNoDns(word: string, hosts: readonly string[], isDryRun: boolean): Promise<string[]> {
+  try {
+    const account = accountFrom(word, process.env)
+    using provider = openProvider(account)
+    const zones = await zonesFor(account, provider, hosts)
+    if (!isDryRun) await tryWriting(account, provider, zones, hosts)
+    return []
+  } catch (error) {
+    const why = describeFailure(error)
+    if (why === undefined) throw error
+    return [`--dns: ${why}`]
+  }
+}
+
+/** `awaitHosts` returns a line for each host that the cluster's DNS has, when nothing more will happen by itself soon. */
+export async function awaitHosts(session: Session, hosts: readonly string[]): Promise<Map<string, string>> {
+  const shell = await session.reach.machine(await firstToAnswer(session, installed(session.folder.settings)))
+  const lines = new Map<string, string>()
+  const look = async (): Promise<Look<undefined>> => {
+    const listing = jsonOf<AppsBody>(await shell.run(APPS)) ?? {}
+    const states = hosts.map(host => [host, hostState(listing, host)] as const)
+    lines.clear()
+    for (const [host, state] of states) if (state !== undefined) lines.set(host, state.line)
+    const [, waiting] = states.find(([, state]) => state?.kind === 'waits') ?? []
+    return waiting === undefined ? { value: undefined } : { why: waiting.line }
+  }
+  // The cluster goes on by itself, so the end of the wait is no failure of the command.
+  const late = new Error('late')
+  await shown(session, 'Waiting for DNS and certificates', () =>
+    until(session, CERTIFICATES_MS_MAX, look, () => late).catch(error =>
+      error === late ? undefined : Promise.reject(error),
+    ),
+  )
+  return lines
+}

@@ -1,0 +1,21 @@
+import { systemClock as clock } from '#lib/time/host/clock.ts'
+import { allApps } from '../../api/host/apps.ts'
+import { StoreAway } from '../../store/store.ts'
+import type { Context } from './context.ts'
+
+const LOOK_MS = 50
+const COPY_MS_MAX = 20_000
+
+/** `untilRead` returns when the watched copies are there, and also fit `isSo`. @throws StoreAway */
+export async function untilRead(
+  { store, folder, isTrial }: Context,
+  isSo = (): boolean => true,
+): Promise<void> {
+  await allApps(store)
+  for (
+    const endAt = clock.now() + COPY_MS_MAX;
+    !folder.isFresh || isTrial() === undefined || !isSo();
+    await clock.sleep(LOOK_MS)
+  )
+    if (clock.now() > endAt) throw new StoreAway('etcd does not answer')
+}
