@@ -215,13 +215,14 @@ for (const kind of ['cloudflare', 'hetzner'])
     })
 
     await step(
-      'no other record was touched, no name was ever empty, and only etcd has the token',
+      'no other record was touched, only a name without a route was emptied, and only etcd has the token',
       async t => {
         for (const { name, type, value } of others)
           t.ok(mock.values(name, type).includes(value), `${name} ${type}`)
+        await untilValues('*.crash.example.com', [], 'A', SOON_MS + 60 * ROUND_MS)
         t.strictSame(
-          mock.changes.filter(({ type, left }) => type === 'A' && left.length === 0),
-          [],
+          mock.changes.flatMap(({ name, type, left }) => (type === 'A' && left.length === 0 ? name : [])),
+          ['*.crash.example.com'],
         )
         const answers = await Promise.all(
           ['/v1/dns', '/v1/apps', '/v1/apps/shop'].map(path => cluster.ask('GET', path)),

@@ -6,6 +6,7 @@ import { ROTATE } from '../scripts/members.ts'
 import { builderOf, installed } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
+import { giveAddresses } from './dns.ts'
 import { builderLines, losesKeys, replaceKeys, settleBuilder } from './equip.ts'
 import { firewallPlan } from './firewall.ts'
 import {
@@ -174,6 +175,7 @@ async function change(
         `${pending.machine.name}: still waiting for ${units}. The change stays; check that you can log in afterwards.`,
       )
   }
+  await giveAddresses(session, cluster)
   await record(session, cluster)
   await settleRoot(session, cluster)
   const speaker = speakerOf(cluster)

@@ -1,14 +1,16 @@
-// The part of `create --dns` before any server is erased, and after the deploy.
+// The commands' part in DNS that follows the machines: the token, the addresses, and the wait after a deploy.
 
 import type { AppsBody } from '#lib/apps/shapes.ts'
 import { accountFrom } from '#lib/dns/account.ts'
 import { openProvider } from '#lib/dns/host/open.ts'
 import { tryWriting, zonesFor } from '#lib/dns/zones.ts'
 import { describeFailure } from '#lib/errors.ts'
+import { printable } from '#lib/printable.ts'
 import { hostState } from '../dns.ts'
 import { jsonOf } from '../script.ts'
-import { APPS } from '../scripts/members.ts'
-import { installed } from '../settings.ts'
+import { APPS, addressesScript } from '../scripts/members.ts'
+import { installed, type Settings } from '../settings.ts'
+import { type Surveyed, speakerOf } from '../survey.ts'
 import { firstToAnswer } from './reach.ts'
 import { type Look, type Session, shown, until } from './session.ts'
 
@@ -28,6 +30,21 @@ export async function whyNoDns(word: string, hosts: readonly string[], isDryRun:
     if (why === undefined) throw error
     return [`--dns: ${why}`]
   }
+}
+
+/** `giveAddresses` tells DNS the machines' addresses. Call it before `record`, after which a command counts as done. */
+export async function giveAddresses(
+  { reach, folder, progress }: Session,
+  cluster: readonly Surveyed[],
+  settings: Settings = folder.settings,
+): Promise<void> {
+  const speaker = speakerOf(cluster)
+  if (speaker === undefined) return
+  const why = printable(await (await reach.machine(speaker.machine)).run(addressesScript(settings))).trim()
+  if (why !== '')
+    progress.note(
+      `DNS may lack a change of the addresses: ${why}. Check \`orlop dns\`, and correct it by --address`,
+    )
 }
 
 /** `awaitHosts` returns a line for each host that the cluster's DNS has, when nothing more will happen by itself soon. */

@@ -10,6 +10,7 @@ import { publicAddress } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { commonVersion } from '../versions.ts'
 import { BUILDER_NEEDS, type Builder, builderHere, builderOn, whyNotHere } from './builders.ts'
+import { giveAddresses } from './dns.ts'
 import { whyNoStart } from './end.ts'
 import { settleBuilder } from './equip.ts'
 import { chooseFirewall, type FirewallWish, firewallPlan, whyNoChoice } from './firewall.ts'
@@ -83,6 +84,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
     // The builder of a cluster that has one is left to `apply` and `update`.
     if (lastRecord(joined) === undefined)
       await settleBuilder(session, joined, { isQuick: options.isQuick, isFirst: true })
+    await giveAddresses(session, joined)
     await record(session, joined)
     await recordOrlop(session, joined, cluster.length === 0)
   }

@@ -7,7 +7,7 @@ import { printable } from '#lib/printable.ts'
 import { type Applied, descends, differences, nextRecord, revisionOf, withRevision } from '../lineage.ts'
 import type { Script } from '../script.ts'
 import { recordScript } from '../scripts/apply.ts'
-import { addressesScript, lockIdOf, lockScript, SILENCE_S_MAX } from '../scripts/members.ts'
+import { lockIdOf, lockScript, SILENCE_S_MAX } from '../scripts/members.ts'
 import { decodeSettings, installed, type Machine, SETTINGS_FILE } from '../settings.ts'
 import { answering, lastRecord, readSurvey, SURVEY, type Surveyed, speakerOf } from '../survey.ts'
 import type { Folder } from './folder.ts'
@@ -172,7 +172,7 @@ export async function announce({ folder, by }: Session, cluster: readonly Survey
   return next
 }
 
-/** `record` stores the folder on the machines that answer, and gives its addresses to the cluster's DNS. */
+/** `record` stores the folder on the machines that answer. */
 export async function record(session: Session, cluster: readonly Surveyed[]): Promise<void> {
   const { reach } = session
   const next = await announce(session, cluster)
@@ -181,13 +181,5 @@ export async function record(session: Session, cluster: readonly Surveyed[]): Pr
   )
   const store = async ({ machine }: { machine: Machine }) =>
     (await reach.machine(machine)).run(recordScript(next))
-  const speaker = speakerOf(cluster)
-  // It goes first: a machine that has the record is done, and the command would not come here again.
-  const shell = speaker && (await reach.machine(speaker.machine))
-  const why = printable((await shell?.run(addressesScript(session.folder.settings))) ?? '').trim()
-  if (why !== '')
-    session.progress.note(
-      `DNS may lack a change of the addresses: ${why}. Check \`orlop dns\`, and correct it by --address`,
-    )
   await sideBySide(behind, store, 'type the command again')
 }

@@ -11,6 +11,7 @@ import { builderOf, type Machine, type Settings } from '../settings.ts'
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
+import { giveAddresses } from './dns.ts'
 import { endCluster } from './end.ts'
 import { replaceKeys, settleBuilder, whyNoNewBuilder } from './equip.ts'
 import { firewallPlan } from './firewall.ts'
@@ -223,13 +224,14 @@ async function takeOut(
       'Erase its disk at the provider.',
     )
   }
+  const rest = settled.filter(one => one.machine !== machine)
+  await giveAddresses(session, rest, settings)
   if (leavesKeys) {
     if (builderOf(settings) === undefined) await staying.run(FORGET_REPORT)
     // The folder tells the root key's holder that the builder's keys are still to be revoked.
     await folder.setExposedBy(folder.exposedBy ?? name)
   }
   await folder.forget(name, settings)
-  const rest = settled.filter(one => one.machine !== machine)
   await record(session, rest)
   if (!isServing) return rest
   await prepareUpdateServer(

@@ -7,6 +7,7 @@ import { ENGINE_MISTAKES } from '../../planted/engine.ts'
 import { APPS_LOSSES } from '../../planted/losses-apps.ts'
 import { BACKUP_LOSSES } from '../../planted/losses-backup.ts'
 import { DISKS_LOSSES } from '../../planted/losses-disks.ts'
+import { DNS_LOSSES } from '../../planted/losses-dns.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { FAILOVER_LOSSES } from '../../planted/losses-failover.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
@@ -41,6 +42,7 @@ export const LOSSES: readonly Mistake[] = [
   ...GUARDS_LOSSES,
   ...RESTART_LOSSES,
   ...FAILOVER_LOSSES,
+  ...DNS_LOSSES,
 ]
 
 /** `MISTAKES` holds the bugs that ordinary test files must find. */

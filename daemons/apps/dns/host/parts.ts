@@ -141,7 +141,7 @@ function servicesOf(context: Context): Dns {
       const waitedMs = clock.now() - (waitsSince.get(host) ?? Number.NEGATIVE_INFINITY)
       // Until its keys are read, a daemon cannot tell whether it may order a wildcard.
       return {
-        isReady: folder.isFresh && waitedMs >= SETTLING_MINUTES_MAX * minuteMs,
+        isReady: folder.isFresh && isTrial() !== undefined && waitedMs >= SETTLING_MINUTES_MAX * minuteMs,
         changedAt: entry?.changedAt,
       }
     },

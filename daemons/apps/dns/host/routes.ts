@@ -51,6 +51,8 @@ export async function planChange(context: Context, value: unknown): Promise<DnsP
   const take = Object.fromEntries(taking.map(name => [name, takeOf(name, claims.get(name))]))
   if (change.account)
     lines.unshift(`DNS is to be set at ${PROVIDERS[account.provider].title}, in ${zonesText(zones)}`)
+  if (change.account && names.length === 0 && zones.length > 1)
+    lines.push('no app has a route yet, so it is not tested in which of these zones the token can write')
   for (const [name, claim] of claims)
     if (take[name] === undefined) lines.push(...claimLines(name, claim))
     else

@@ -91,7 +91,6 @@ t.test('a mistake is refused with its entry and field', async t => {
     [{ to: undefined, redirect: 'b.orlop.org code 200' }, 'redirect: it is not a host'],
     [{ to: undefined, redirect: 'http://a.orlop.org' }, 'redirect: it leads in a circle'],
     [{ from: 'B.orlop.org/' }, 'from: another route has this host and path'],
-    [{ from: '*.orlop.org' }, 'from: the cluster orders no certificate for a wildcard'],
     [{ from: 'a.*.orlop.org' }, 'from: it is not a host'],
     [{ from: 'b.orlop.org/admin', users: ['ann:hunter2'] }, 'users: it would guard all of b.orlop.org'],
   ]

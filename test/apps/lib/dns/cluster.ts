@@ -15,11 +15,21 @@ import { startProvider } from './provider.ts'
 
 export const SOON_MS = patience(60_000)
 
+type Options = Parameters<typeof startProvider>[2] & {
+  machines?: number
+  /** That of another cluster. */
+  mock?: Awaited<ReturnType<typeof startProvider>>
+}
+
 /** `openDnsCluster` sets no token yet. The service `web` of any app is a server of the test's, at `port`. */
-export async function openDnsCluster(t: Test, kind: 'cloudflare' | 'hetzner', options = {}) {
-  const mock = await startProvider(t, kind, options)
+export async function openDnsCluster(
+  t: Test,
+  kind: 'cloudflare' | 'hetzner',
+  { machines = 3, mock: shared, ...options }: Options = {},
+) {
+  const mock = shared ?? (await startProvider(t, kind, options))
   const cluster = await AppCluster.open({
-    ...{ machines: 3, images: ['web:1'] },
+    ...{ machines, images: ['web:1'] },
     async prepare(machine) {
       const proxies = Object.fromEntries([1, 2, 3].map(number => [`10.0.0.${number}`, `127.0.0.1${number}`]))
       machine.zone = { port: mock.dnsPort, proxies }
