@@ -194,6 +194,43 @@ t.test('a full zone: no name loses its last address, and the others still lose a
   t.strictSame([mock.values(SHOP), mock.values(BLOG)], [[A], [B]])
 })
 
+t.test(
+  'a full zone: a name without a working address makes room for one, and the token can be replaced',
+  async t => {
+    const { mock, sight, round, state } = await holder(t, 'cloudflare', { recordsMax: 3 })
+    for (const [name, value] of [
+      [SHOP, A],
+      [SHOP, B],
+      [BLOG, C],
+    ])
+      mock.put({ name, type: 'A', value, ttl: 60 })
+    using provider = openProvider(sight.account)
+    await tryWriting(sight.account, provider, await provider.zones(), [SHOP])
+    await round({ [A]: 'down', [B]: 'down' })
+    t.ok(mock.values(SHOP).includes(C))
+    t.strictSame(
+      mock.changes.filter(({ left }) => left.length === 0),
+      [],
+    )
+    t.match((await state()).failures[SHOP].why, /quota exceeded.*; delete records, or/)
+  },
+)
+
+t.test('a name stays proxied when its only proxied record leaves', async t => {
+  const { mock, round, changes } = await holder(t)
+  for (const value of [A, B]) mock.put({ name: SHOP, type: 'A', value, ttl: 60, isProxied: value === A })
+  changes()
+  await round({ [A]: 'down', [C]: 'down' })
+  t.strictSame(changes(), [`proxy ${B}`, `remove ${A}`])
+})
+
+t.test('a token that can only read is refused, also before there is a route', async t => {
+  const { mock, sight } = await holder(t, 'cloudflare', { zones: ['example.com', 'example.org'] })
+  const account = { ...sight.account, token: mock.readOnlyToken }
+  using provider = openProvider(account)
+  await t.rejects(tryWriting(account, provider, await provider.zones(), []), /cannot write to example.com/)
+})
+
 t.test('only the TXT record of an order that has ended is removed', async t => {
   const { mock, folder, round } = await holder(t)
   const name = `_acme-challenge.${SHOP}`

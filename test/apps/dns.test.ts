@@ -138,14 +138,39 @@ for (const kind of ['cloudflare', 'hetzner'])
         await deploy(SHOP, OLD, '*.example.net'),
         /^1 .*no zone of the token has _acme-challenge.example.net; point a CNAME/s,
       )
-      mock.elsewhere('_acme-challenge.example.net', 'CNAME', 'net.acme.example.org')
+      mock.put({ name: '*.example.org', type: 'A', value: FOREIGN })
+      t.match(
+        await deploy(SHOP, OLD, '*.blog.example.org'),
+        /^1 .*no longer answers for blog.example.org and the names below/s,
+      )
+      mock.elsewhere('_acme-challenge.example.net', 'CNAME', '_acme-challenge.example.org')
       t.match(await deploy(SHOP, OLD, ANY, '*.example.net'), /^0 /)
       for (const url of ['https://any.shop.example.com/', 'https://any.example.net/']) await untilServed(url)
       t.notMatch(cluster.log, /\*\S+: no certificate/)
       await untilValues(ANY, addresses)
       await untilValues(`_acme-challenge.${SHOP}`, ['of another program'], 'TXT')
-      await untilValues('net.acme.example.org', [], 'TXT')
+      await untilValues('_acme-challenge.example.org', [], 'TXT')
       t.match(await laptop.fleetctl('apps shop'), /\*.shop.example.com -> web:\d+, certificate: 89 days/)
+    })
+
+    await step('a wildcard is renewed', async t => {
+      const key = `/_orlop/acme/${ANY}`
+      const change = async fields => {
+        const order = JSON.parse((await etcd.keys.get(key)).node.value)
+        await etcd.keys.set(key, JSON.stringify({ ...order, dueAt: 0, ...fields }))
+        await until(
+          async () => JSON.parse((await etcd.keys.get(key)).node.value).dueAt > Date.now() + 3_600_000,
+          SOON_MS,
+        )
+        return pebble.issued
+      }
+      const [issued, { serial }] = [pebble.issued, await ask('https://a.shop.example.com/', addresses[0])]
+      t.equal(await change({}), issued, 'the daily check of a good certificate orders none')
+      t.equal(await change({ issuer: 'another' }), issued + 1)
+      await until(
+        async () => (await ask('https://a.shop.example.com/', addresses[0])).serial !== serial,
+        SOON_MS,
+      )
     })
 
     await step('the TXT record of an order whose machine has died is removed', async t => {

@@ -66,6 +66,13 @@ export const DNS_LOSSES: readonly Mistake[] = [
     '!(await this.#lease.isConfirmed())',
     'false',
   ),
+  mistake(
+    'the proxy is lost with its record',
+    'apps/dns/host/writer',
+    WRITER,
+    "'proxied', steps.proxy",
+    "'proxied', []",
+  ),
   mistake('a write goes by an old reading', 'apps/dns/host/writer', WRITER, 'old.has(zone.name)', 'false'),
   mistake(
     'a removal follows a failed addition',

@@ -113,6 +113,12 @@ export function takeOf(name: string, claim: Claim | undefined): string[] {
   throw new UserError(`--take ${name}: ${claim.notes[0]}`)
 }
 
+/** `takeLine` is the plan of a `--take`. */
+export function takeLine(name: string, taken: readonly string[], claim: Claim): string {
+  const harm = claim.kind === 'foreign' && claim.harm !== undefined ? `. BUT ${claim.harm}` : ''
+  return `${name} is to follow the machines${taken.length > 0 ? `, and LOSES ${taken.join(', ')}` : ''}${harm}`
+}
+
 /** `withTaken` makes names the cluster's. The holder of the lease then adds its addresses, and removes these. */
 export function withTaken(state: State, take: Readonly<Record<string, string[]>>): State {
   const names = { ...state.names }

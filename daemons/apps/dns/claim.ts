@@ -1,5 +1,6 @@
 // Whose a name is: docs/protocols/apps-dns.md, "Names". In doubt it is somebody else's.
 
+import { wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import { flagWord } from '#lib/apps/ingress/spelling.ts'
 import type { DnsRecord, Zone } from '#lib/dns/provider.ts'
 import { isBelow } from '#lib/dns/zones.ts'
@@ -17,8 +18,8 @@ export interface ZoneCopy {
 export type Claim =
   /** `own` and `foreign` are all A records of the name. */
   | { kind: 'followed'; own: DnsRecord[]; foreign: DnsRecord[]; isProxied: boolean; notes: string[] }
-  /** `takeable` is absent if `--take` cannot help. It is empty if a wildcard answers for the name. */
-  | { kind: 'foreign'; takeable?: string[]; notes: string[] }
+  /** `takeable` is absent if `--take` cannot help. It is empty if a wildcard answers for the name. `harm` is what it does to other names. */
+  | { kind: 'foreign'; takeable?: string[]; harm?: string | undefined; notes: string[] }
   | { kind: 'alias' | 'outside'; notes: string[] }
 
 export interface Known {
@@ -57,12 +58,13 @@ export function claimOf(name: string, copy: ZoneCopy, known: Known): Claim {
   const [alias] = recordsAt(copy, source, 'CNAME')
   if (alias !== undefined && known.wanted.has(alias.value) && alias.value !== name)
     return { kind: 'alias', notes: [`${by} is a CNAME of ${alias.value}`] }
-  const take = `fleetctl dns --take ${flagWord(name)}`
+  const harm = source === name ? undefined : hiddenBy(name, copy)?.why
+  const take = `fleetctl dns --take ${flagWord(name)}${harm ? `. BUT ${harm}` : ''}`
   if (alias !== undefined) {
     const why = `${by} is a CNAME of ${alias.value}`
     return source === name
       ? { kind: 'foreign', notes: [`${why}. If that does not lead here, delete it at the provider`] }
-      : { kind: 'foreign', takeable: [], notes: [`${why}. To send its visitors here: ${take}`] }
+      : { kind: 'foreign', takeable: [], harm, notes: [`${why}. To send its visitors here: ${take}`] }
   }
   const owner = known.names[source]
   const entered = owner?.kind === 'followed' ? [...owner.addresses, ...(owner.taken ?? [])] : []
@@ -73,7 +75,7 @@ export function claimOf(name: string, copy: ZoneCopy, known: Known): Claim {
   // Who replaces all of the cluster's addresses has moved the name, as `recover --take` does. Who adds one has not.
   if (foreign.length > 0 && (state === undefined || own.length === 0)) {
     const why = `${by} has the foreign ${addressesText(values)}. To send its visitors here: ${take}`
-    return { kind: 'foreign', takeable: source === name ? values : [], notes: [why] }
+    return { kind: 'foreign', takeable: source === name ? values : [], harm, notes: [why] }
   }
   const sixes = recordsAt(copy, name, 'AAAA').slice(0, FOREIGN_MAX)
   const notes = [
@@ -82,8 +84,22 @@ export function claimOf(name: string, copy: ZoneCopy, known: Known): Claim {
       `its AAAA ${sixes.map(({ value }) => value).join(', ')} does not follow the machines, and clients and the CA prefer it. Delete it`,
     copy.zone.notice !== undefined && `visitors do not get it: ${copy.zone.notice}`,
   ].filter(note => note !== false)
-  const isProxied = records.length > 0 ? records.some(one => one.isProxied) : state?.isProxied === true
+  // A name without records has been proxied if it was before their deletion, or if the wildcard over it is.
+  const answering = copy.records.has(name) ? records : (copy.records.get(wildcardFor(name, copy) ?? '') ?? [])
+  const isProxied = answering.some(one => one.isProxied) || (own.length === 0 && state?.isProxied === true)
   return { kind: 'followed', own: source === name ? own : [], foreign, isProxied, notes }
+}
+
+/**
+ * `hiddenBy` returns the name above this one for which a wildcard answers, if there is one. It begins to exist with the
+ * first record below it, and then has no address. The wildcard no longer answers for the names below it either.
+ */
+export function hiddenBy(name: string, copy: ZoneCopy): { name: string; why: string } | undefined {
+  const wildcard = copy.records.has(name) ? undefined : wildcardFor(name, copy)
+  const top = wildcard && upTo(name, copy.zone).find(one => wildcardOver(one) === wildcard)
+  if (!top || top === name) return undefined
+  const why = `${wildcard} then no longer answers for ${top} and the names below it; first give ${top} and *.${top} records of their own`
+  return { name: top, why }
 }
 
 /** By RFC 4592 only the wildcard below the nearest name that exists answers. A name also exists if one below it does. */

@@ -22,7 +22,7 @@ export interface Addresses {
   flags: Record<string, string>
 }
 
-export interface NameState extends Pick<NameBody, 'notes' | 'changedAt' | 'isChanging'> {
+export interface NameState extends Pick<NameBody, 'notes' | 'changedAt' | 'isChanging' | 'adding'> {
   kind: Exclude<NameBody['kind'], 'unknown'>
   /** The cluster's addresses that the zone may have. One is entered before it is added, and stays until it is seen gone. */
   addresses: string[]

@@ -4,7 +4,7 @@ import { withTaken } from './change.ts'
 import { copyOf } from './claim.ts'
 import { addressesOf, afterCheck, answers, verdictsOf } from './health.ts'
 import { decodeState, encode, NO_STATE } from './records.ts'
-import { decide } from './round.ts'
+import { decide, wantedOf } from './round.ts'
 import { awaitedInDns } from './withdrawal.ts'
 
 const MINUTE_MS = 60_000
@@ -119,6 +119,24 @@ t.test('--take removes just the addresses that it has named, and only once', asy
   t.equal(zone.settle(), `+${A} +${B} +${C} -${FOREIGN}`)
   zone.records.push(a(FOREIGN))
   t.equal(zone.settle(), '')
+})
+
+t.test('a record hides the names around it from a wildcard', async t => {
+  const zone = world([a(FOREIGN, { name: '*.example.com', isProxied: true })], [`v2.${SHOP}`])
+  zone.settle()
+  t.match(
+    zone.entry(`v2.${SHOP}`).notes[0],
+    `BUT *.example.com then no longer answers for ${SHOP} and the names below it`,
+  )
+  zone.state = withTaken(zone.state, { [`v2.${SHOP}`]: [] })
+  zone.settle()
+  t.strictSame(
+    zone.records.map(({ isProxied }) => isProxied),
+    [true, true, true, true],
+    'and keeps its proxy',
+  )
+  const names = ['*.example.com', 'a.b.eu.example.com', '*.shop.example.com', 'a.b.example.org']
+  t.strictSame([...wantedOf([], names)], [...names, 'eu.example.com', SHOP], 'those of our own get records')
 })
 
 t.test('an edit by hand', async t => {

@@ -1,5 +1,6 @@
 // One round of the lease's holder: from the zones as they were read to the next state, and the changes to make.
 
+import { wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import { allRoutes } from '#lib/apps/ingress/rules.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import type { Zone } from '#lib/dns/provider.ts'
@@ -37,6 +38,8 @@ export interface Change {
   steps: Steps
   /** The name's A records. */
   beside: Steps['add']
+  /** None of its addresses serves, and it has more than this one. In a full zone, this makes room for one that does. */
+  spare: Steps['add'][0] | undefined
 }
 
 /** `isDnsName` tells whether a route's host could be in a zone. */
@@ -50,7 +53,17 @@ export function wantedOf(apps: Iterable<AppState>, names: readonly string[]): Se
     .filter(({ head }) => head.phase !== 'removing' && head.phase !== 'removed')
     .flatMap(({ head, revisions }) => [head.good, head.target].flatMap(number => revisions.get(number) ?? []))
     .flatMap(revision => allRoutes(revision).map(({ host }) => host))
-  return new Set([...names, ...hosts.filter(isDnsName).sort()])
+  return withParents(new Set([...names, ...hosts.filter(isDnsName).sort()]))
+}
+
+/** Beside `api.eu.example.com`, the wildcard `*.example.com` does not answer for `eu.example.com`, so that needs records. */
+function withParents(wanted: Set<string>): Set<string> {
+  for (const name of [...wanted])
+    for (let above = name; above.includes('.');) {
+      above = above.slice(above.indexOf('.') + 1)
+      if (wanted.has(wildcardOver(above) ?? '')) wanted.add(above)
+    }
+  return wanted
 }
 
 /** `namesOf` returns the names that a round looks at. Those that have records come first, so that no limit drops one. */
@@ -78,7 +91,13 @@ export function decide(state: State, scene: Scene): { state: State; changes: Cha
       const isOver = unroutedAt !== undefined && now - unroutedAt >= UNROUTED_MINUTES * minuteMs
       const steps = isOver ? deletionOf(claim, old!) : stepsFor(name, claim, verdicts)
       if (!isEmpty(steps))
-        changes.push({ name, zone: zone!, steps, beside: [...claim.own, ...claim.foreign] })
+        changes.push({
+          name,
+          zone: zone!,
+          steps,
+          beside: [...claim.own, ...claim.foreign],
+          spare: spareOf(steps, old),
+        })
       else if (isOver) continue
       const route = { ...(isRouted && { isRouted }), ...(unroutedAt !== undefined && { unroutedAt }) }
       names.push([name, { ...entryOf(claim, steps, old, scene), ...route }])
@@ -100,6 +119,13 @@ function publishedOf({ names }: Pick<State, 'names'>): Set<string> {
   return new Set(Object.values(names).flatMap(({ addresses }) => addresses))
 }
 
+/** An address that `--take` has given up still serves the old site, and stays until it has a successor. */
+function spareOf({ needsAdded, remove }: Steps, old: NameState | undefined): Change['spare'] {
+  return needsAdded && remove.length > 1
+    ? remove.find(({ value }) => !old?.taken?.includes(value))
+    : undefined
+}
+
 function entryOf(
   { own, isProxied, notes }: Extract<Claim, { kind: 'followed' }>,
   steps: Steps,
@@ -117,6 +143,7 @@ function entryOf(
     ...(taken.length > 0 && { taken }),
     ...(isProxied && { isProxied }),
     ...(isChanging && { isChanging }),
+    ...(added.length > 0 && { adding: added }),
     ...(changedAt !== undefined && { changedAt }),
   }
 }

@@ -15,13 +15,15 @@ export interface Steps {
   remove: DnsRecord[]
   /** No address that stays answers, so nothing may be removed unless the additions have succeeded. */
   needsAdded: boolean
+  /** These must be proxied before the removals, which take the last proxied record. */
+  proxy: DnsRecord[]
   /** These get the short TTL. */
   shorten: DnsRecord[]
 }
 
 type Followed = Extract<Claim, { kind: 'followed' }>
 
-const NO_STEPS: Steps = { add: [], remove: [], needsAdded: false, shorten: [] }
+const NO_STEPS: Steps = { add: [], remove: [], needsAdded: false, proxy: [], shorten: [] }
 
 /** `stepsFor` brings a name to the addresses that serve. An address without a verdict is of no machine any more. */
 export function stepsFor(name: string, claim: Followed, verdicts: ReadonlyMap<string, Verdict>): Steps {
@@ -43,6 +45,7 @@ export function stepsFor(name: string, claim: Followed, verdicts: ReadonlyMap<st
     add,
     remove,
     needsAdded: !isServed,
+    proxy: isProxied && remove.length > 0 && !kept.some(one => one.isProxied) ? kept : [],
     shorten: isSettled ? own.filter(({ ttl }) => ttl !== TTL_SECONDS) : [],
   }
 }

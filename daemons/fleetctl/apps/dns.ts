@@ -46,9 +46,10 @@ export function dnsLines({ provider, isTrial, names, machines, failure }: DnsBod
   ]
 }
 
-function addressesText({ kind, addresses, isChanging }: NameBody): string {
+function addressesText({ kind, addresses, isChanging, adding = [] }: NameBody): string {
   if (kind !== 'followed') return STATES[kind]
-  return `${addresses.join(', ') || 'none yet'}${isChanging ? ' (changing)' : ''}`
+  const change = adding.length > 0 ? ` (adding ${adding.join(', ')})` : isChanging ? ' (changing)' : ''
+  return (addresses.filter(one => !adding.includes(one)).join(', ') || 'none yet') + change
 }
 
 function machineRow({ id, name, address, isServing }: AddressBody): string[] {

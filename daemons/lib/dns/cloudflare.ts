@@ -5,6 +5,7 @@ import type { DnsRecord, Link, Provider, Zone } from './provider.ts'
 import {
   type Fields,
   failure,
+  MAKE_ROOM,
   nameOf,
   nameServersOf,
   numberOf,
@@ -30,6 +31,7 @@ const BLOCKED_MS = 300_000
 const BAD_HEADERS = 6003
 const RECORD_EXISTS = [81057, 81058]
 const RECORD_IS_GONE = [81044]
+const ZONE_IS_FULL = 81045
 
 /** `openCloudflare` returns the provider for a token of Cloudflare's. */
 export function openCloudflare(link: Link): Provider {
@@ -55,6 +57,9 @@ export function openCloudflare(link: Link): Provider {
     async remove(zone, record) {
       await ask(link, 'DELETE', recordPath(zone, record), undefined, RECORD_IS_GONE)
     },
+    async proxy(zone, record) {
+      await ask(link, 'PATCH', recordPath(zone, record), { proxied: true, ttl: AUTOMATIC })
+    },
     async setTtl(zone, records, ttl) {
       for (const record of records)
         if (!record.isProxied && record.ttl !== ttl)
@@ -78,7 +83,10 @@ async function ask(link: Link, method: string, path: string, body?: unknown, har
   if (errors.every(({ code }) => harmless.includes(code))) return fields
   if (status === 401 || status === 403 || errors.some(({ code }) => code === BAD_HEADERS))
     throw failure('denied', words)
-  throw failure('refused', words)
+  throw failure(
+    'refused',
+    errors.some(({ code }) => code === ZONE_IS_FULL) ? `${words}; ${MAKE_ROOM}` : words,
+  )
 }
 
 function list(link: Link, what: string, path: string, perPage: number): Promise<Fields[]> {

@@ -6,6 +6,7 @@ import { type DnsRecord, type Link, type Provider, ProviderError, type Zone } fr
 import {
   type Fields,
   failure,
+  MAKE_ROOM,
   nameOf,
   nameServersOf,
   numberOf,
@@ -112,7 +113,11 @@ async function ask(link: Link, method: string, path: string, body?: unknown, abs
     // `RateLimit-Reset` says when all 3,600 requests are back. The next is allowed after a second.
     if (status === 429) throw failure('limited', words, retryMsOf(reply, link.now()))
     const kind = KINDS.get(code) ?? (status >= 500 || code === undefined ? 'down' : 'refused')
-    throw failure(kind, words, retryMsOf(reply, link.now()))
+    throw failure(
+      kind,
+      code === 'resource_limit_exceeded' ? `${words}; ${MAKE_ROOM}` : words,
+      retryMsOf(reply, link.now()),
+    )
   }
 }
 

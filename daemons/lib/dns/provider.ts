@@ -35,6 +35,8 @@ export interface Provider {
   remove(zone: Zone, record: DnsRecord): Promise<void>
   /** Changes the TTL of these records, which have one name and type, and nothing else of them. */
   setTtl(zone: Zone, records: readonly DnsRecord[], ttl: number): Promise<void>
+  /** Turns the provider's proxy on for a record. Absent if it has none. */
+  proxy?(zone: Zone, record: DnsRecord): Promise<void>
 }
 
 /** `Call` sends one request with the token. It rejects only if there is no answer, with the kind `down`. */

@@ -13,6 +13,8 @@ export interface Page {
   isLast: boolean
 }
 
+export const MAKE_ROOM = 'delete records, or make hosts CNAMEs of one --name'
+
 const PAGES_MAX = 200
 /** A long listing is read until it is the same twice in a row, and at most this often. */
 const READINGS_MAX = 4

@@ -8,6 +8,7 @@ import { type Provider, ProviderError, type Zone } from './provider.ts'
 export const TTL_SECONDS = 60
 const PROBE = { label: '_orlop-check', value: 'a test of the token' }
 const ZONES_NAMED_MAX = 5
+const ZONES_TRIED_MAX = 5
 
 /** `isBelow` tells whether a name is `top`, or ends in it. */
 export function isBelow(name: string, top: string): boolean {
@@ -44,7 +45,7 @@ export async function zonesFor(
 
 /**
  * `tryWriting` adds a TXT record to each zone of these names, and removes it: a token that can only read passes every
- * other test, and would fail when a machine dies. Without names it takes the only zone, if there is just one.
+ * other test, and would fail when a machine dies. Without names, one of the first zones must take it.
  *
  * @throws UserError
  */
@@ -54,16 +55,26 @@ export async function tryWriting(
   zones: readonly Zone[],
   names: readonly string[],
 ): Promise<void> {
-  const used = new Set(zones.length === 1 ? zones : names.flatMap(name => zoneOf(name, zones) ?? []))
+  const used = [...new Set(names.flatMap(name => zoneOf(name, zones) ?? []))]
   const probe = async (zone: Zone): Promise<void> => {
     const record = { name: `${PROBE.label}.${zone.name}`, type: 'TXT', value: PROBE.value, ttl: TTL_SECONDS }
     // The text is always the same, so this also removes what an interrupted test has left.
-    await provider.add(zone, record, [])
+    await provider.add(zone, record, []).catch(error => {
+      // A full zone refuses only a token that may write, and must not keep a revoked one from being replaced.
+      if (!(error instanceof ProviderError && error.kind === 'refused')) throw error
+    })
     for (const one of await provider.records(zone))
       if (one.name === record.name && one.type === 'TXT' && one.value === record.value)
         await provider.remove(zone, one)
   }
-  await Promise.all([...used].map(zone => probe(zone).catch(refuseAs(account, `write to ${zone.name}`))))
+  const attempt = (zone: Zone) => probe(zone).catch(refuseAs(account, `write to ${zone.name}`))
+  // Each test must end, and remove its record, before the first failure is told.
+  const results = await Promise.allSettled(used.map(attempt))
+  for (const zone of used.length > 0 ? [] : zones.slice(0, ZONES_TRIED_MAX)) {
+    results.push(...(await Promise.allSettled([attempt(zone)])))
+    if (results.at(-1)!.status === 'fulfilled') return
+  }
+  for (const result of results) if (result.status === 'rejected') throw result.reason
 }
 
 /** `refuseAs` turns a provider's error into the refusal of a command. */

@@ -8,9 +8,10 @@ import { TTL_SECONDS, zoneOf } from '#lib/dns/zones.ts'
 import { UserError } from '#lib/errors.ts'
 import { DNS_ORDER_MINUTES_MAX } from '../../ingress/renewal.ts'
 import type { Publish } from '../../world.ts'
-import { copyOf, delegationOf, recordsAt, type ZoneCopy } from '../claim.ts'
+import { claimOf, copyOf, delegationOf, hiddenBy, type Known, recordsAt, type ZoneCopy } from '../claim.ts'
 import { CHALLENGE_PREFIX, type Challenge, encode } from '../records.ts'
 import type { Context } from './context.ts'
+import { knownOf } from './keys.ts'
 import { aliasOf, untilServed } from './name-servers.ts'
 
 const ALIASES_MAX = 8
@@ -23,12 +24,13 @@ export function needsToken(host: string): string {
 /**
  * `placeOf` finds where a CA looks for the TXT record of a wildcard, which follows CNAMEs.
  *
- * @throws UserError if that is in no zone of the token; ProviderError
+ * @throws UserError if that is in no zone of the token, or would hide a foreign name from its wildcard; ProviderError
  */
 export async function placeOf(
   { place }: Context,
   provider: Provider,
   host: string,
+  known: Known,
   signal?: AbortSignal,
 ): Promise<{ name: string; copy: ZoneCopy }> {
   const [zones, first] = [await provider.zones(), host.replace('*', '_acme-challenge')]
@@ -38,13 +40,20 @@ export async function placeOf(
     const copy = zone && copyOf(zone, await provider.records(zone))
     const isOurs = copy !== undefined && delegationOf(name, copy) === undefined
     const next = isOurs ? recordsAt(copy, name, 'CNAME')[0]?.value : await aliasOf(place, name, signal)
-    if (next === undefined && isOurs) return { name, copy }
-    if (next === undefined)
+    if (next !== undefined) name = next
+    else if (isOurs) {
+      const hidden = hiddenBy(name, copy)
+      if (hidden === undefined || claimOf(hidden.name, copy, known).kind !== 'foreign') return { name, copy }
+      throw new UserError(`its order needs a TXT record at ${name}, but ${hidden.why}`)
+    } else {
+      const alias = `point a CNAME from ${first} to a name in a zone of the token, such as _acme-challenge.${zones[0]?.name ?? 'ZONE'}`
+      if (copy === undefined) throw new UserError(`no zone of the token has ${name}`, alias)
+      const cut = delegationOf(name, copy)
       throw new UserError(
-        `no zone of the token has ${name}`,
-        `point a CNAME from ${first} to a name in one, such as _acme-challenge.${zones[0]?.name ?? 'ZONE'}`,
+        `an NS record gives ${cut} to other name servers`,
+        `delete that record, or there ${alias}`,
       )
-    name = next
+    }
   }
   throw new UserError(`the CNAMEs of ${first} lead in a circle`)
 }
@@ -56,14 +65,14 @@ export async function prove<T>(
   order: (publish: Publish) => Promise<T>,
 ): Promise<T> {
   const { folder, minuteMs, log } = context
-  const { account } = context.stored()?.settings ?? {}
-  if (account === undefined) throw new UserError(needsToken(host))
+  const stored = context.stored()
+  if (stored === undefined) throw new UserError(needsToken(host))
   if (context.isTrial() !== false) throw new UserError('a trial of recover writes no DNS record')
-  using provider = openProvider(account)
+  using provider = openProvider(stored.settings.account)
   const [written, ended] = [[] as [Zone, Challenge][], new AbortController()]
   const endsAt = Date.now() + (DNS_ORDER_MINUTES_MAX + 1) * minuteMs
   const publish = async (value: string): Promise<void> => {
-    const { name, copy } = await placeOf(context, provider, host)
+    const { name, copy } = await placeOf(context, provider, host, await knownOf(context, stored))
     const challenge = { name, value, endsAt }
     await folder.write(keyOf(challenge), encode(challenge), {})
     written.push([copy.zone, challenge])

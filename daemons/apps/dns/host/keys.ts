@@ -1,6 +1,9 @@
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { allApps } from '../../api/host/apps.ts'
 import { StoreAway } from '../../store/store.ts'
+import type { Known } from '../claim.ts'
+import { addressesOf } from '../health.ts'
+import type { Stored } from '../status.ts'
 import type { Context } from './context.ts'
 
 const LOOK_MS = 50
@@ -18,4 +21,17 @@ export async function untilRead(
     await clock.sleep(LOOK_MS)
   )
     if (clock.now() > endAt) throw new StoreAway('etcd does not answer')
+}
+
+/** `knownOf` returns what `claimOf` needs, as it would be with some more names. */
+export async function knownOf(
+  context: Context,
+  { settings, addresses, state }: Stored,
+  more: readonly string[] = [],
+): Promise<Known> {
+  return {
+    addresses: new Set(addressesOf(addresses, await context.fleet.look()).values()),
+    wanted: new Set([...(context.wanted(settings) ?? []), ...more]),
+    names: state.names,
+  }
 }

@@ -13,12 +13,10 @@ import type { Dns } from '../../world.ts'
 import { claimLines } from '../change.ts'
 import { type Claim, claimOf, copyOf, type Known, OUTSIDE, type ZoneCopy } from '../claim.ts'
 import { EVERYTHING } from '../failures.ts'
-import { addressesOf } from '../health.ts'
 import { isDnsName } from '../round.ts'
-import type { Stored } from '../status.ts'
 import { needsToken, placeOf } from './challenge.ts'
 import type { Context } from './context.ts'
-import { untilRead } from './keys.ts'
+import { knownOf, untilRead } from './keys.ts'
 
 /** A deploy goes on without the provider's answer after this time. */
 const ANSWER_MS_MAX = 3_000
@@ -64,7 +62,7 @@ export async function review(
       ...[...claims].flatMap(([name, claim]) => claimLines(name, claim).map(line => `DNS: ${line}`)),
     )
     for (const host of wildcards)
-      await placeOf(context, provider, host, signal).catch(error =>
+      await placeOf(context, provider, host, known, signal).catch(error =>
         complain(host, describeFailure(error) ?? throwing(error)),
       )
   } catch (error) {
@@ -72,19 +70,6 @@ export async function review(
     remarks.notes.push(`DNS was not checked: ${error.message}. The records follow later; see fleetctl dns`)
   }
   return remarks
-}
-
-/** `knownOf` returns what `claimOf` needs, as it would be with some more names. */
-export async function knownOf(
-  context: Context,
-  { settings, addresses, state }: Stored,
-  more: readonly string[] = [],
-): Promise<Known> {
-  return {
-    addresses: new Set(addressesOf(addresses, await context.fleet.look()).values()),
-    wanted: new Set([...(context.wanted(settings) ?? []), ...more]),
-    names: state.names,
-  }
 }
 
 /** `readClaims` reads the zones of some names. @throws ProviderError */

@@ -8,7 +8,15 @@ import { refuseAs, tryWriting, zoneOf, zonesFor, zonesText } from '#lib/dns/zone
 import { UserError } from '#lib/errors.ts'
 import { readKey, replaceKey } from '../../alerts/host/keys.ts'
 import { Refusal } from '../../api/refusal.ts'
-import { addressLines, changedAddresses, claimLines, readChange, takeOf, withTaken } from '../change.ts'
+import {
+  addressLines,
+  changedAddresses,
+  claimLines,
+  readChange,
+  takeLine,
+  takeOf,
+  withTaken,
+} from '../change.ts'
 import {
   CHALLENGE_PREFIX,
   DNS_KEY,
@@ -21,8 +29,8 @@ import {
 import { UNROUTED_MINUTES } from '../round.ts'
 import type { Stored } from '../status.ts'
 import type { Context } from './context.ts'
-import { untilRead } from './keys.ts'
-import { knownOf, readClaims } from './review.ts'
+import { knownOf, untilRead } from './keys.ts'
+import { readClaims } from './review.ts'
 
 /** The holder of the lease also writes the state. */
 const TRIES_MAX = 10
@@ -51,14 +59,9 @@ export async function planChange(context: Context, value: unknown): Promise<DnsP
   const take = Object.fromEntries(taking.map(name => [name, takeOf(name, claims.get(name))]))
   if (change.account)
     lines.unshift(`DNS is to be set at ${PROVIDERS[account.provider].title}, in ${zonesText(zones)}`)
-  if (change.account && names.length === 0 && zones.length > 1)
-    lines.push('no app has a route yet, so it is not tested in which of these zones the token can write')
   for (const [name, claim] of claims)
     if (take[name] === undefined) lines.push(...claimLines(name, claim))
-    else
-      lines.push(
-        `${name} is to follow the machines${take[name].length > 0 ? `, and LOSES ${take[name].join(', ')}` : ''}`,
-      )
+    else lines.push(takeLine(name, take[name], claim))
   return { lines, take }
 }
 

@@ -8,7 +8,7 @@
 
 import type { Account } from '#lib/dns/account.ts'
 import { openProvider } from '#lib/dns/host/open.ts'
-import { type Provider, ProviderError, type Zone } from '#lib/dns/provider.ts'
+import { type DnsRecord, type Provider, ProviderError, type Zone } from '#lib/dns/provider.ts'
 import { TTL_SECONDS, zoneOf } from '#lib/dns/zones.ts'
 import { UserError } from '#lib/errors.ts'
 import { inParallel } from '#lib/parallel.ts'
@@ -165,7 +165,12 @@ export class Writer {
       await save()
       if (!(await this.#lease.isConfirmed())) throw new UserError('another machine has taken the lease')
       for (const { zone } of changes) this.#copies.delete(zone.name)
-      await inParallel(changes, change => this.#make(round, change), NAMES_AT_ONCE_MAX)
+      // In a full zone, the room that a name without a working address makes must not go to another.
+      const { stranded = [], others = [] } = Object.groupBy(changes, ({ spare }) =>
+        spare ? 'stranded' : 'others',
+      )
+      for (const some of [stranded, others])
+        await inParallel(some, change => this.#make(round, change), NAMES_AT_ONCE_MAX)
     }
   }
 
@@ -201,27 +206,40 @@ export class Writer {
     return { state: next, hidden, changes: changes.filter(({ name }) => !waits(name)) }
   }
 
-  async #make(round: Round, { name, zone, steps, beside }: Change): Promise<void> {
+  async #make(round: Round, { name, zone, steps, beside, spare }: Change): Promise<void> {
     const { provider, errors } = round
-    const { log } = this.#context
-    const isAllowed = (): boolean => this.#lease.isHeld && !errors.has(EVERYTHING)
-    const each = async (
-      records: Change['beside'],
+    /** Returns for each record whether the work is done. */
+    const each = (
       verb: string,
-      work: (record: Change['beside'][0]) => Promise<void>,
+      records: readonly DnsRecord[],
+      work: (record: DnsRecord) => Promise<void>,
     ) => {
-      const one = async (record: Change['beside'][0]): Promise<boolean> =>
-        isAllowed() &&
-        (await attempt(round, name, () =>
-          work(record).then(() => log(`dns: ${name}: ${verb} ${record.value}`)),
-        ))
-      return await Promise.all(records.map(one))
+      const one = async (record: DnsRecord): Promise<boolean> => {
+        const isDone =
+          this.#lease.isHeld && !errors.has(EVERYTHING) && (await attempt(round, name, () => work(record)))
+        if (isDone) this.#context.log(`dns: ${name}: ${verb} ${record.value}`)
+        return isDone
+      }
+      return Promise.all(records.map(one))
     }
-    const added = await each(steps.add, 'added', record => provider.add(zone, record, beside))
+    const add = (records: readonly DnsRecord[]) =>
+      each('added', records, one => provider.add(zone, one, beside))
+    const remove = (records: readonly DnsRecord[]) =>
+      each('removed', records, one => provider.remove(zone, one))
+    let [added, obsolete] = [await add(steps.add), steps.remove]
+    if (spare !== undefined && !added.includes(true) && errors.get(name)?.kind === 'refused') {
+      await remove([spare])
+      added = await add(steps.add.slice(0, 1))
+      obsolete = obsolete.filter(one => one !== spare)
+    }
     if (steps.needsAdded && !added.includes(true)) return
-    await each(steps.remove, 'removed', record => provider.remove(zone, record))
-    if (steps.shorten.length > 0 && isAllowed())
-      await attempt(round, name, () => provider.setTtl(zone, steps.shorten, TTL_SECONDS))
+    // Without a proxied record, visitors would learn the machines' addresses, and pass by the provider's filter.
+    const proxied = await each('proxied', steps.proxy, async one => await provider.proxy?.(zone, one))
+    if (proxied.includes(false)) return
+    await remove(obsolete)
+    await each('shortened the TTL of', steps.shorten.slice(0, 1), () =>
+      provider.setTtl(zone, steps.shorten, TTL_SECONDS),
+    )
   }
 
   /** Removes the TXT records of orders that have died with their machine. */

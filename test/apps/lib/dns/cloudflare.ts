@@ -73,6 +73,10 @@ function route(account: Account, request: ApiRequest): ApiReply {
     records.remove(record)
     return success({ id })
   }
+  if (isObject(body) && body.proxied === true) {
+    records.proxy(record)
+    return success(shownRecord({ ...record, isProxied: true, ttl: null }))
+  }
   if (!isObject(body) || Object.keys(body).join() !== 'ttl') return unread
   if (!isTtl(body.ttl)) return refusal(400, 9021, BAD_TTL)
   const ttl = record.isProxied || body.ttl === 1 ? null : body.ttl

@@ -23,7 +23,7 @@ export interface Stored {
 
 export interface Change {
   at: number
-  verb: 'add' | 'remove' | 'ttl'
+  verb: 'add' | 'remove' | 'ttl' | 'proxy'
   name: string
   type: string
   value: string
@@ -93,6 +93,13 @@ export class Records {
     if (record.ttl === ttl) return
     const records = this.at(record.name).map(one => (one.id === record.id ? { ...one, ttl } : one))
     this.#change('ttl', record, records, delayMs)
+  }
+
+  proxy(record: Stored): void {
+    const records = this.at(record.name).map(one =>
+      one.id === record.id ? { ...one, isProxied: true, ttl: null } : one,
+    )
+    this.#change('proxy', record, records, 0)
   }
 
   #change(verb: Change['verb'], { name, type, value }: Stored, records: Stored[], delayMs: number): void {
