@@ -14,3 +14,12 @@ t.test('create says what a cluster lacks to be left alone', async t => {
   t.match(unsetLines(true, 1, {})[0], /to the same disk/)
   t.match(unsetLines(false, 3, all), ['Still unset:', /^ {2}backups: add backup to the extensions/])
 })
+
+t.test('DNS is advised where it helps', async t => {
+  const advises = (machines, dns) =>
+    unsetLines(true, machines, { dns }).some(line => line.includes('orlop dns --provider'))
+  t.strictSame(
+    [advises(3, {}), advises(1, {}), advises(3, { provider: 'hetzner' }), advises(3)],
+    [true, false, false, false],
+  )
+})

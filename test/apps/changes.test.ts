@@ -133,6 +133,7 @@ const CHANGES: Record<string, Record<string, RegExp | null>> = {
   recover: { 'shop.kit': null },
   maintenance: { 'shop off': /^shop is not in maintenance\n$/ },
   cp: { 'shop up.service web:/etc': /^To copy: up.service, to \/etc in shop.web.r2.1 on core-01\n$/ },
+  dns: { '--provider=': /^the cluster is to forget its token/ },
   alerts: { '--name shop': /name in messages is to be "shop"/ },
 }
 
@@ -207,6 +208,7 @@ t.test('a no on a terminal changes nothing', async t => {
     'drain core-01',
     'logout r.example',
     'alerts --name shop',
+    'dns --provider=',
   )
   for (const line of lines) {
     const { status, err, questions } = await fleetctl(line, async () => '')
