@@ -1,5 +1,6 @@
 import t from 'tap'
 import { dnsLines } from './dns.ts'
+import { linesText } from './text.ts'
 
 const NOW = Date.parse('2027-01-08T14:30Z')
 const ago = minutes => NOW - minutes * 60_000
@@ -21,7 +22,7 @@ t.test('the names, the machines, and what needs a person', async t => {
     failure: { why: 'Hetzner answered 502', since: ago(3), retryAt: ago(-1) },
   }
   t.equal(
-    dnsLines(body, NOW).join('\n'),
+    linesText(dnsLines(body, NOW)).trimEnd(),
     `DNS follows the machines, at hetzner
 NAME           ADDRESSES                         LAST CHANGE
 a.example.com  203.0.113.1, 203.0.113.2          14:22 UTC
