@@ -47,7 +47,7 @@ await t.test(
     const changes = mock.changes.length
     t.match(
       await laptop.fleetctl(`recover -y --trial ${kit}`),
-      /^0 .*fleetctl dns --take NAME unless this is a trial/s,
+      /^0 .*Unless this is a trial, run fleetctl dns --take NAME/s,
     )
     t.match(await laptop.fleetctl('dns'), /^0 No provider is set/)
     t.match(

@@ -216,7 +216,7 @@ export function todoOf(
   const hasLogins = Object.keys(keys).some(key => key.startsWith('/_orlop/logins/'))
   return [
     hosts.length > 0 &&
-      `point the DNS records of ${hosts.join(', ')} at the new machines${hasDns ? ', by fleetctl dns --take NAME unless this is a trial' : ''}`,
+      `point the DNS records of ${hosts.join(', ')} at the new machines${hasDns ? '. Unless this is a trial, run fleetctl dns --take NAME' : ''}`,
     pinned.length > 0 &&
       `${pinned.join(', ')}: submitted but not started, because of a MachineID that no machine has now`,
     hasPulls &&
