@@ -1,9 +1,12 @@
 // `orlop cluster create` and `add` erase servers, so each of their guards is tried through the command line.
 
+import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { join } from 'node:path'
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'
+import { useEnvironment } from '../../../test/lib/environment.ts'
 import { dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts'
 import { printed } from '../../../test/lib/servers/reports.ts'
 import { erasing, failing, Rig } from '../../../test/lib/servers/rig.ts'
@@ -101,6 +104,22 @@ t.test('a dry run does not even make the folder', async t => {
     /--dry-run stands after --/,
   )
   await refuses(t, rig, 'apply --yes', /cluster.yml is missing/)
+})
+
+t.test('--dns erases nothing without a token that the provider takes', async t => {
+  const line = `create ${erasing(1)} --dns hetzner`
+  const api = createServer((_, response) => response.writeHead(401).end('{"error":{"code":"unauthorized"}}'))
+  await once(api.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => api.close())
+  useEnvironment(t, { HCLOUD_TOKEN: '', HCLOUD_ENDPOINT: `http://127.0.0.1:${api.address().port}` })
+  await refuses(t, fresh.copy(), line, /--dns: HCLOUD_TOKEN is not set/)
+  process.env.HCLOUD_TOKEN = 'k'.repeat(64)
+  await refuses(
+    t,
+    fresh.copy(),
+    line,
+    /--dns: cannot list the zones: Hetzner answered 401.*use a Read & Write token/,
+  )
 })
 
 t.test('--disk chooses what is erased', async t => {
