@@ -109,7 +109,7 @@ test('a name that leads elsewhere, and a CA that is unreachable, leave the rest 
   t.equal(await laptop.fleetctl('deploy -y'), '0 shop: nothing to do\n')
   brief.close()
   t.match(await laptop.fleetctl(`deploy -y --route elsewhere.test= --acme ${brief.url}`), /^0 /)
-  const away = await says(/does not answer/)
+  const away = await says(/the CA does not answer/)
   t.comment(away)
   t.match(away, /certificate: 89 days; the CA does not answer: /)
   t.equal(await served(lasting), before)
