@@ -1,4 +1,4 @@
-// What `orlop cluster` says about DNS that follows the machines.
+// The lines of `orlop cluster` about DNS that follows the machines.
 
 import { isWildcardHost } from '#lib/apps/ingress/hosts.ts'
 import type { AppsBody } from '#lib/apps/shapes.ts'

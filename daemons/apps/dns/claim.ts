@@ -1,4 +1,4 @@
-// Whose a name is: docs/protocols/apps-dns.md, "Names". In doubt it is somebody else's.
+// The owner of a name: docs/protocols/apps-dns.md, "Names". In doubt it is somebody else's.
 
 import { wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import { flagWord } from '#lib/apps/ingress/spelling.ts'
@@ -72,7 +72,7 @@ export function claimOf(name: string, copy: ZoneCopy, known: Known): Claim {
   const isOwn = ({ value }: DnsRecord): boolean => known.addresses.has(value) || entered.includes(value)
   const [own, foreign] = [records.filter(isOwn), records.filter(one => !isOwn(one))]
   const values = foreign.slice(0, FOREIGN_MAX).map(({ value }) => value)
-  // Who replaces all of the cluster's addresses has moved the name, as `recover --take` does. Who adds one has not.
+  // A name has moved once all of the cluster's addresses are replaced, as by another cluster's `--take`. An added one does not move it.
   if (foreign.length > 0 && (state === undefined || own.length === 0)) {
     const why = `${by} has the foreign ${addressesText(values)}. To send its visitors here: ${take}`
     return { kind: 'foreign', takeable: source === name ? values : [], harm, notes: [why] }

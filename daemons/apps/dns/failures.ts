@@ -1,4 +1,4 @@
-// When a provider is asked again: docs/protocols/apps-dns.md, "Failures".
+// The pauses after a provider's errors: docs/protocols/apps-dns.md, "Failures".
 
 import type { ProviderError } from '#lib/dns/provider.ts'
 import type { DnsBody } from '#lib/dns/shapes.ts'

@@ -50,7 +50,7 @@ export function stepsFor(name: string, claim: Followed, verdicts: ReadonlyMap<st
   }
 }
 
-/** `deletionOf` removes a name whose route has gone. What `--take` had yet to replace stays. */
+/** `deletionOf` removes a name whose route has gone. The addresses that `--take` had yet to replace stay. */
 export function deletionOf({ own }: Followed, { addresses }: NameState): Steps {
   return { ...NO_STEPS, remove: own.filter(({ value }) => addresses.includes(value)) }
 }

@@ -1,4 +1,4 @@
-// How long a drained machine goes on serving for the sake of DNS: docs/protocols/apps-dns.md, "Drains".
+// A drained machine serves until clients have forgotten it: docs/protocols/apps-dns.md, "Drains".
 
 import type { State } from './records.ts'
 

@@ -1,4 +1,4 @@
-// What the providers' files share. They trust no reply, because a zone that is read wrongly is also written wrongly.
+// The providers' files share these readers. They trust no reply, because a zone that is read wrongly is also written wrongly.
 
 import { isObject } from '../object.ts'
 import { printable } from '../printable.ts'

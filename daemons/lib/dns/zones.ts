@@ -1,4 +1,4 @@
-// Which zone has a name, and whether a token is good for it.
+// The zone of a name, and the test of a token.
 
 import { UserError } from '../errors.ts'
 import { type Account, PROVIDERS } from './account.ts'

@@ -1,4 +1,4 @@
-// What the name servers say, which can be minutes behind the provider's API.
+// Name servers can be minutes behind the provider's API, so an order asks them.
 
 import { Resolver } from 'node:dns/promises'
 import { ProviderError, type Zone } from '#lib/dns/provider.ts'

@@ -1,4 +1,4 @@
-// What a plan says about DNS.
+// The notes and refusals about DNS in the plan of a deploy.
 
 import { isWildcardHost } from '#lib/apps/ingress/hosts.ts'
 import { allRoutes } from '#lib/apps/ingress/rules.ts'

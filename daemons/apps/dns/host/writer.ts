@@ -44,7 +44,7 @@ const ZONES_AT_ONCE_MAX = 8
 export interface Sight extends Pick<Scene, 'wanted' | 'named' | 'seesAllRoutes' | 'verdicts'> {
   account: Account
   settingsIndex: number
-  /** It changes with each deploy. Who deploys may have edited the zone just before. */
+  /** It changes with each deploy. The user may have edited the zone just before. */
   revisions: string
 }
 

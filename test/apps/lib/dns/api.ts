@@ -1,4 +1,4 @@
-// What provider.ts asks of the mock of one provider's API.
+// The mock of each provider's API has this interface.
 
 import type { Records } from './records.ts'
 

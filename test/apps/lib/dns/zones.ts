@@ -1,4 +1,4 @@
-// What a mock provider's name server has at one moment.
+// The records that a mock provider's name server has at one moment.
 
 import type { Served } from './answers.ts'
 import type { Api } from './api.ts'
