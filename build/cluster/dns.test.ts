@@ -24,6 +24,7 @@ t.test('create waits for what comes by itself, and says what does not', async t 
       'elsewhere: resolves to 203.0.113.1, and has no certificate yet: the CA refuses',
     ],
     [[{}, { expiresAt: 1 }], 'done: resolves to 203.0.113.1, and has its certificate'],
+    [[{ isSettling: true }], 'waits: has records that are on their way to the name servers'],
     [[{}], 'done: resolves to 203.0.113.1'],
   ]
   for (const [parts, text] of cases) {

@@ -30,6 +30,9 @@ export function hostState({ apps = [], dns }: Partial<AppsBody>, host: string): 
   const certificate = apps
     .flatMap(({ ingress }) => ingress?.certificates ?? [])
     .find(one => one.host === host)
+  // A resolver that asks too early remembers for up to an hour that there is no such name.
+  if (name.isSettling && certificate?.expiresAt === undefined)
+    return say('waits', 'has records that are on their way to the name servers')
   if (certificate === undefined) return say('done', leads + notes)
   if (certificate.expiresAt !== undefined) return say('done', `${leads}, and has its certificate${notes}`)
   // The next try is minutes away, and the reason is often one that only a person can mend.

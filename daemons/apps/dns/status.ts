@@ -27,7 +27,11 @@ export function dnsOf(
     const unread = looked.has(name) ? [] : [`the cluster follows no more than ${NAMES_MAX} names`]
     if (entry === undefined) return { name, kind: 'unknown', addresses: [], notes: unread }
     const { taken, isProxied, isRouted, unroutedAt, ...rest } = entry
-    return { name, ...rest, ...(unroutedAt && { deletedAt: unroutedAt + UNROUTED_MINUTES * minuteMs }) }
+    return {
+      ...{ name, ...rest },
+      ...(isSettling(entry, now, minuteMs) && { isSettling: true }),
+      ...(unroutedAt && { deletedAt: unroutedAt + UNROUTED_MINUTES * minuteMs }),
+    }
   }
   const byId = addressesOf(addresses, view)
   const machines = [...new Set([...view.machines.keys(), ...byId.keys()])].map(id => {

@@ -55,6 +55,8 @@ export interface NameBody {
   changedAt?: number
   /** The zone may not have these addresses yet, or may still have others. */
   isChanging?: true
+  /** The provider's name servers may not have its last change yet. */
+  isSettling?: true
   /** Those of the addresses that the zone lacked at its last reading. */
   adding?: string[]
   /** Its route has gone, and its records follow at this time. */
