@@ -1,12 +1,12 @@
 // Which of its addresses each server has in the cluster.
 
-import { addressFamily, isInNetwork } from '../../../daemons/cloudinit/source/address.ts'
+import { isPublicAddress } from '#lib/dns/addresses.ts'
+import { isInNetwork } from '../../../daemons/cloudinit/source/address.ts'
 import type { Network } from './read.ts'
 
 type Candidate = Network['addresses'][number]
 
 const PRIVATE = ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10']
-const LOCAL = ['127.0.0.0/8', '169.254.0.0/16']
 
 /**
  * `reachedAt` is the IPv4 address that the user's ssh connects to, and `existing` has the addresses of the cluster's
@@ -39,10 +39,8 @@ export function chooseAddresses(
   })
 }
 
-/** `isPublic` tells whether a text is an IPv4 address that the internet can reach. */
-export function isPublic(address: string): boolean {
-  return addressFamily(address) === 4 && !isIn(address, [...PRIVATE, ...LOCAL])
-}
+/** `isPublic` is the name by which the commands know `isPublicAddress`. */
+export const isPublic: (address: string) => boolean = isPublicAddress
 
 /** `natAddressOf` returns the public address by which a server was reached, if the server itself does not have it. */
 export function natAddressOf({ source, addresses }: Network, reachedAt = ''): string | undefined {

@@ -2,6 +2,7 @@
 
 import { wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import { allRoutes } from '#lib/apps/ingress/rules.ts'
+import { inUse } from '#lib/apps/ingress/wants.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import type { Zone } from '#lib/dns/provider.ts'
 import { zoneOf } from '#lib/dns/zones.ts'
@@ -49,10 +50,7 @@ export function isDnsName(host: string): boolean {
 
 /** `wantedOf` returns the names that should lead to the cluster. A stopped or failed app keeps its own. */
 export function wantedOf(apps: Iterable<AppState>, names: readonly string[]): Set<string> {
-  const hosts = [...apps]
-    .filter(({ head }) => head.phase !== 'removing' && head.phase !== 'removed')
-    .flatMap(({ head, revisions }) => [head.good, head.target].flatMap(number => revisions.get(number) ?? []))
-    .flatMap(revision => allRoutes(revision).map(({ host }) => host))
+  const hosts = inUse(apps).revisions.flatMap(revision => allRoutes(revision).map(({ host }) => host))
   return withParents(new Set([...names, ...hosts.filter(isDnsName).sort()]))
 }
 

@@ -33,14 +33,20 @@ export interface Wants {
   hosts: Map<string, Source>
 }
 
-/** `wantsOf` merges the revisions in use. Where two ask for the same thing, the one that runs keeps it. */
-export function wantsOf(apps: Iterable<AppState>): Wants {
+/** `inUse` returns the apps that are not removed, and their revisions: first those that run, then those that are to. */
+export function inUse(apps: Iterable<AppState>): { present: AppState[]; revisions: Revision[] } {
   const present = [...apps]
     .filter(({ head }) => head.phase !== 'removing' && head.phase !== 'removed')
     .sort((a, b) => (a.name < b.name ? -1 : 1))
   const revisions = (['good', 'target'] as const).flatMap(which =>
     present.flatMap(({ head, revisions }) => revisions.get(head[which]) ?? []),
   )
+  return { present, revisions }
+}
+
+/** `wantsOf` merges the revisions in use. Where two ask for the same thing, the one that runs keeps it. */
+export function wantsOf(apps: Iterable<AppState>): Wants {
+  const { present, revisions } = inUse(apps)
   const byName = new Map(present.map(app => [app.name, app]))
   const ports = new Map<number, Wants['ports']>()
   const routes = new Map<string, Wants['routes'][number]>()
