@@ -604,6 +604,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: RESTARTS,
   },
+  {
+    path: 'test/vm/updates/dns-death.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 1800,
+    image: 'quick',
+    of: RESTARTS,
+  },
   { path: 'test/vm/updates/', needs: 'machines', tier: 'long', seconds: 3600, image: 'quick', of: RESTARTS },
   {
     path: 'test/vm/backups/points.test.ts',
