@@ -14,7 +14,7 @@ t.setTimeout(0)
 await t.test('on three machines', { timeout: 0 }, async t => {
   await using site = await Site.open(MACHINES)
   const { lab, cluster } = site
-  const { mock, deploy, untilServed, visitorOf } = await openZone(t, site)
+  const { mock, deployHello, untilServed, visitorOf } = await openZone(t, site)
   const pebble = await Pebble.start({
     folder: lab.orlop.home,
     httpPort: 80,
@@ -22,11 +22,11 @@ await t.test('on three machines', { timeout: 0 }, async t => {
     host: HOST_FROM_GUEST,
   })
   t.teardown(() => pebble.close())
-  await site.releases.offerWith('0.2.0', ['backup', 'ingress'])
+  await site.offer('0.2.0')
 
   await runInOrder(t, {
     async 'the names get the addresses, and a wildcard its certificate'(t) {
-      await deploy(t, '--route', `*.${HELLO}=web:80`, '--acme', pebble.url)
+      await deployHello(t, [], '--route', `*.${HELLO}=web:80`, '--acme', pebble.url)
       await untilServed(`any.${HELLO}`, ADDRESSES)
       await lab.until(
         'hello',

@@ -6,16 +6,15 @@ import { HOST_FROM_GUEST } from '../../../build/vm/cluster/host/discovery.ts'
 import { startProvider } from '../../apps/lib/dns/provider.ts'
 import { lookUp, Visitor } from '../../apps/lib/dns/visitor.ts'
 import { MACHINES } from '../apps/lab.ts'
-import { backUp, installBackup, untilBackups } from '../backups/steps.ts'
 import { testImage } from '../lib/image.ts'
 import type { Site } from './site.ts'
 
-export const [HELLO, NOTES] = ['hello.example.com', 'notes.example.com']
+export const HELLO = 'hello.example.com'
 export const ADDRESSES = ['203.0.113.11', '203.0.113.12', '203.0.113.13']
-export const HOME = 'core-02'
 export const LOOK_MS = 1_000
 
-const appFile = (command: string, more: { volumes?: string[] } = {}) =>
+/** `appFile` returns a Compose file whose one service runs a command of busybox. */
+export const appFile = (command: string, more: { volumes?: string[] } = {}) =>
   JSON.stringify({
     services: { web: { image: 'busybox', init: true, command: ['sh', '-c', command], ...more } },
     ...(more.volumes && { volumes: { data: {} } }),
@@ -33,9 +32,9 @@ export async function openZone(t: Test, site: Site) {
       async () => isDeepStrictEqual(await served(name), addresses),
       LOOK_MS,
     )
-  const visitorOf = (t: Test, name: string, page: string) => {
+  const visitorOf = (t: Test, name: string, page: string, eachMs = 1_000) => {
     const visitor = new Visitor({
-      ...{ name, dnsPort: mock.dnsPort, eachMs: 1_000 },
+      ...{ name, dnsPort: mock.dnsPort, eachMs },
       async ask(address) {
         const { status, body } = await cluster.visit(`http://${name}/`, MACHINES[ADDRESSES.indexOf(address)]!)
         if (status === 200 && body !== page) throw new Error(`another page: ${body}`)
@@ -45,31 +44,27 @@ export async function openZone(t: Test, site: Site) {
     t.teardown(() => void visitor.end())
     return visitor
   }
-  /** Deploys `hello`, which has no data and gets these flags too, and `notes`, which can fail over. */
-  const deploy = async (t: Test, ...more: string[]) => {
+  /** Boots the machines with the ingress and these extensions, sets the token, and deploys an app without data. */
+  const deployHello = async (t: Test, extensions: string[], ...more: string[]) => {
     await cluster.boot((await testImage({ quick: true })).images.raw)
-    await installBackup(lab, MACHINES, 'ingress')
+    await lab.orlop.shown(
+      'extension',
+      'install',
+      'ingress',
+      ...extensions,
+      ...MACHINES.flatMap(name => ['--machine', name]),
+    )
+    await lab.untilListed()
     Object.assign(lab.env, {
       HCLOUD_TOKEN: mock.token,
       HCLOUD_ENDPOINT: mock.api.replace('127.0.0.1', HOST_FROM_GUEST),
     })
     const flags = MACHINES.flatMap((name, at) => ['--address', `${name}=${ADDRESSES[at]}`])
     t.match(await lab.shown('dns', '--provider', 'hetzner', ...flags), /^0 /)
-    await lab.write({
-      'hello/compose.yaml': appFile('echo hello > /tmp/index.html; exec httpd -f -h /tmp'),
-      'notes/compose.yaml': appFile('exec httpd -f -h /data', { volumes: ['data:/data'] }),
-    })
+    await lab.write({ 'hello/compose.yaml': appFile('echo hello > /tmp/index.html; exec httpd -f -h /tmp') })
     const routes = ['--route', `http://${HELLO}=web:80`, ...more]
     t.match(await lab.shown('deploy', '--yes', 'hello/compose.yaml', ...routes), /^0 /)
-    t.match(await lab.shown('backups', '--on', 'core-03'), /^0 /)
-    const home = ['--home', HOME, '--route', `http://${NOTES}=web:80`]
-    t.match(await lab.shown('deploy', '--yes', 'notes/compose.yaml', ...home), /^0 /)
-    await lab.said('exec', 'notes', 'web', 'sh', '-c', 'echo precious > /data/index.html')
-    await backUp(lab, 'notes')
-    t.match(await lab.shown('backups', 'notes', '--failover', '3m'), /^0 /)
-    for (const name of [HELLO, NOTES]) await untilServed(name, ADDRESSES)
-    await untilBackups(lab, 'notes', 'the first test', ({ test }) => test)
-    await lab.shown('dns')
+    await untilServed(HELLO, ADDRESSES)
   }
-  return { mock, deploy, untilServed, visitorOf }
+  return { mock, deployHello, untilServed, visitorOf }
 }
