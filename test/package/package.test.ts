@@ -1,45 +1,10 @@
 // The npm package as people get it: packed, installed in an empty folder elsewhere, and called there.
 
-import { execFile } from 'node:child_process'
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import t from 'tap'
 import { BUILD_LIBRARIES } from '../../build/place.ts'
-import { patience } from '../lib/pace.ts'
-
-/** Packing and installing write some 300 MB, on a host busy with other tests. */
-t.setTimeout(patience(600_000))
-
-const ROOT = resolve(import.meta.dirname, '../..')
-const OUTPUT_BYTES_MAX = 16 * 1024 * 1024
-const NPM_FLAGS = ['--no-audit', '--no-fund', '--no-update-notifier', '--loglevel=error']
-
-const folder = await mkdtemp(join(tmpdir(), 'orlop package ü '))
-t.teardown(() => rm(folder, { recursive: true, force: true }))
-
-interface Said {
-  status: number
-  stdout: string
-  stderr: string
-}
-
-/** Runs a program as somebody would who has never used Orlop. */
-async function run(file: string, words: string[], cwd: string, more = {}): Promise<Said> {
-  const env = {
-    ...process.env,
-    ORLOP_HOME: join(folder, 'machines'),
-    ORLOP_KEYS: join(folder, 'keys'),
-    ORLOP_OUT: undefined,
-    ORLOP_COMMAND: undefined,
-    ...more,
-  }
-  return await new Promise(done =>
-    execFile(file, words, { cwd, env, maxBuffer: OUTPUT_BYTES_MAX }, (error, stdout, stderr) =>
-      done({ status: error === null ? 0 : Number(error.code), stdout, stderr }),
-    ),
-  )
-}
+import { folder, NPM_FLAGS, ROOT, run } from './newcomer.ts'
 
 t.test('the packed package, where it is installed', async t => {
   const packed = await run('npm', ['pack', '--json', '--pack-destination', folder, ...NPM_FLAGS], ROOT)
@@ -159,56 +124,4 @@ t.test('the packed package, where it is installed', async t => {
       t.match(await orlop('apps'), { status: 1, stderr: /there is no cluster\/ here or above/ })
       t.match(await orlop('build'), { status: 1, stderr: /`npx orlop cluster` works here/ })
     })
-})
-
-t.test("the manual's line installs the package from a git URL", async t => {
-  const [line] = /npm install -g .*git\+https:\S+\)"/.exec(
-    await readFile(join(ROOT, 'docs/commands.md'), 'utf8'),
-  )!
-  const prefix = join(folder, 'from-git')
-  const settings = {
-    npm_config_prefix: prefix,
-    npm_config_prefer_offline: 'true',
-    URL: `git+file://${ROOT}`,
-  }
-  t.match(await run('sh', ['-c', line.replace(/git\+https:[^)]+/, () => '"$URL"')], folder, settings), {
-    status: 0,
-  })
-  for (const name of ['orlop', 'fleetctl'])
-    t.match(await run(process.execPath, [join(prefix, 'bin', name), 'help', 'deploy'], folder), {
-      status: 0,
-      stdout: `${name} deploy --scale`,
-    })
-})
-
-t.test('our installer, run by `npm install -g`', async t => {
-  const checkout = join(folder, 'checkout')
-  await cp(join(ROOT, 'build/cli/install.mjs'), join(checkout, 'install.mjs'))
-  const { version } = JSON.parse(await readFile(join(ROOT, 'node_modules/ms/package.json'), 'utf8'))
-  const manifest = {
-    name: 'small',
-    version: '1.0.0',
-    scripts: { prepare: 'node prepare.mjs' },
-    devDependencies: { ms: version },
-  }
-  await writeFile(join(checkout, 'package.json'), JSON.stringify(manifest))
-  await writeFile(
-    join(checkout, 'prepare.mjs'),
-    `import { install } from './install.mjs'
-    const problem = install(process.cwd(), true)
-    if (problem) throw problem`,
-  )
-  const steps = [
-    'npm install --package-lock-only --ignore-scripts --prefer-offline --no-audit',
-    'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm small',
-  ]
-  t.match(await run('sh', ['-c', steps.join(' && ')], checkout), { status: 0 })
-  const words = ['install', '-g', '--prefix', join(folder, 'global'), ...NPM_FLAGS]
-
-  const fromGit = await run('npm', [...words, `git+file://${checkout}`], folder)
-  // An npm that has learnt to build a git URL with -g needs no advice.
-  t.ok(fromGit.status === 0 || fromGit.stderr.includes('npm pack -s URL'), fromGit.stderr)
-
-  t.match(await run('npm', [...words, checkout], folder), { status: 0 })
-  t.ok((await readdir(join(checkout, 'node_modules'))).includes('ms'), 'the packages go into the checkout')
 })
