@@ -15,7 +15,10 @@ export interface Listed {
   /** Its file, or the folder of several. */
   path: string
   needs: Needs
-  /** `npm test` runs `quick`, `test:ci` runs `ci`, and `test:full` runs `ci` and `long`. */
+  /**
+   * `npm test` runs `quick`, `test:ci` runs `ci`, and `test:full` runs `ci` and `long`. A line of the table says `quick`
+   * or `long`; table-ci.ts makes a long file `ci`.
+   */
   tier: 'quick' | 'ci' | 'long'
   /** An estimate for an idle host with two cores and no KVM. Measured times are in test/proofs.json. */
   seconds: number

@@ -19,6 +19,8 @@ for (const path of ['node_modules', 'build/cache', 'build/deb/host/fallback.ts',
 }
 mkdirSync(join(root, 'test/etcd'))
 const pathOf = name => `test/etcd/${name}.test.ts`
+const inCi = Object.fromEntries(['a', 'b', 'hang'].map(name => [pathOf(name), 1]))
+writeFileSync(join(root, 'test/runner/table-ci.ts'), `export const CI_SECONDS = ${JSON.stringify(inCi)}`)
 const record = () => readFileSync(join(root, 'test/proofs.json'), 'utf8')
 const AUTHOR = ['-c', 'user.name=x', '-c', 'user.email=x@example.org', '-c', 'commit.gpgsign=false']
 const git = (...words) =>

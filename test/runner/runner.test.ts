@@ -229,9 +229,10 @@ t.test('every line of the table speaks of a test that is there', async t => {
   const files = await findTests(join(import.meta.dirname, '../..'))
   for (const line of LISTED)
     t.ok(
-      files.some(({ listed }) => listed === line),
+      files.some(({ listed }) => listed?.path === line.path),
       line.path,
     )
+  t.equal(new Set(LISTED.map(({ path }) => path)).size, LISTED.length, 'no line repeats the path of another')
   for (const { name, test } of LOSSES)
     t.match(tierOf(describe(test)), /^(unit|quick)$/, `npm test runs the test that finds ${name}`)
   t.equal(describe('build/vm/machine/plan.test.ts').listed, undefined, 'a unit test')

@@ -20,11 +20,11 @@ const SUBJECTS: Readonly<Record<string, readonly string[]>> = {
   'update-engine/server/rollout/simulation': ['update-engine'],
 }
 
-/** These take some seconds each, and their code neither deletes data nor opens a port. So `npm test` leaves them to CI. */
+/** These take some seconds each, and their code neither deletes data nor opens a port. So `npm test` leaves them out. */
 export const SLOW: readonly Listed[] = Object.entries(SUBJECTS).map(([name, of]) => ({
   path: `${name}.test.ts`,
   needs: 'processes',
-  tier: 'ci',
+  tier: 'long',
   seconds: 8,
   of,
 }))
