@@ -1,11 +1,11 @@
 /**
- * `CI_SECONDS` names the long files that `test:ci` runs, each with its time on a slow host. For a new file write three
- * times what it takes alone on an idle one. table.test.ts adds them up.
+ * `CI_SECONDS` names the long files that `test:ci` runs, each with its time on a slow host, beside another file. A new
+ * file gets three times the seconds that it takes alone on an idle host. table.test.ts adds them up.
  */
 export const CI_SECONDS: Readonly<Record<string, number>> = {
-  // Three machines of `npm start`. This time is twice that of an idle host.
+  // Three machines of `npm start`. Their time is an estimate: twice that of an idle host.
   'test/vm/demonstration.test.ts': 740,
-  // What releases have promised.
+  // These files check the promises of earlier releases.
   'test/compat/signatures.test.ts': 79,
   'test/release/released.test.ts': 52,
   'test/release/released-patch.test.ts': 19,
