@@ -13,13 +13,24 @@ const SIGNAL_MS_MAX = 20_000
 const DOCKER = `#!/bin/sh
 echo "$*" >> "$ORLOP_HEALTH_ROOT/calls"
 [ "$4" != swept ] || ! mkdir "$ORLOP_HEALTH_ROOT/swept" || kill -s "$3" $$
-case $1 in kill | stop) echo killed >&5 ;; esac
+[ "$*" != 'start early' ] || kill -s TERM $PPID
+case $1 in kill | stop) echo killed >&5 ;; start) echo started >&6 ;; esac
 [ "$2" != broken ] || { echo 'port is already allocated' >&2; exit 1; }
 `
 const SYSTEMCTL = `#!/bin/sh
 [ "$2" != shop.swept.r2@1.service ] || kill -s TERM $$
 case $* in 'is-active shop.'*@1.service) echo deactivating ;; *) echo active ;; esac
 `
+// bash expands PS4 in the middle of each command. This one counts the script's commands from the first signal on, sends
+// SIGUSR1 during number $STEP, and prints that command.
+const TRACER = `exec {BASH_XTRACEFD}> /dev/null {told}>&2
+quiet=('')
+PS4='\${quiet[BASHPID == $$ && (steps || \${arrived[TERM]:-0}) && ++steps == STEP]-\${command:=$BASH_COMMAND}\`
+  echo "$command" >&$told; kill -s USR1 $$
+\`}'
+set -x
+`
+const STEPS_MAX = 100
 const upgraded = kind =>
   `HTTP/1.1 101 UPGRADED\r\nContent-Type: application/vnd.docker.${kind}-stream\r\n\r\n`
 const WAITING = 'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n'
@@ -30,12 +41,14 @@ function frame(bytes, stream = 1) {
   return Buffer.concat([head, Buffer.from(bytes)])
 }
 
-async function taken(stream, size) {
-  for (;;) {
-    const bytes = stream.read(size)
-    if (bytes) return bytes.toString()
-    await once(stream, 'readable')
+/** Takes parts too: with one left in the buffer, 'readable' would fire without end, and the rest never arrive. */
+async function taken(stream, size, signal?: AbortSignal) {
+  let bytes = ''
+  while (bytes.length < size) {
+    if (stream.readableLength === 0) await once(stream, 'readable', { signal })
+    bytes += stream.read(Math.min(stream.readableLength, size - bytes.length)) ?? ''
   }
+  return bytes
 }
 
 /** Starts the script. The test plays Docker on `output` and `end`. */
@@ -44,18 +57,21 @@ function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING],
   for (const program of ['docker', 'systemctl']) chmodSync(join(root, 'usr/bin', program), 0o755)
   const child = spawn(SCRIPT, ['start', '--attach', name], {
     env: { PATH: process.env.PATH, LANG: 'C.UTF-8', ORLOP_HEALTH_ROOT: root, LISTEN_FDS: '2', ...env },
-    stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe', 'pipe'],
   })
   t.teardown(() => {
     for (const stream of child.stdio) stream?.destroy()
   })
-  const [, , , output, end, kills] = child.stdio
+  const [, , , output, end, kills, starts] = child.stdio
   const asked = ['', '']
   for (const [at, socket] of [output, end].entries())
     socket
       .on('error', () => {})
       .on('data', bytes => (asked[at] += bytes))
       .write(heads[at])
+  // A container writes nothing before its start. So its output tells a test that the script now passes signals on.
+  output.cork()
+  starts.once('data', () => output.uncork())
   const ended = async (status?: number) => {
     output.end()
     end.end(status === undefined ? '' : `{"StatusCode":${status}}\n`)
@@ -66,13 +82,15 @@ function attach(t, { name = 'web.1', heads = [upgraded('multiplexed'), WAITING],
     ])
     return { out: out.toString('latin1'), err, code, calls: readFileSync(join(root, 'calls'), 'utf8') }
   }
-  const signal = async name => {
-    child.kill(name)
-    await once(kills, 'data', { signal: AbortSignal.timeout(SIGNAL_MS_MAX) }).catch(() => {
+  const reached = (name, count = 1) =>
+    taken(kills, count * 'killed\n'.length, AbortSignal.timeout(SIGNAL_MS_MAX)).catch(() => {
       throw new Error(`${name} has not reached the container`)
     })
+  const signal = async name => {
+    child.kill(name)
+    await reached(name)
   }
-  return { child, output, signal, asked, ended }
+  return { child, output, signal, reached, asked, ended }
 }
 
 t.test('it starts the container, copies both streams, and exits with its status', async t => {
@@ -134,6 +152,19 @@ t.test('a signal goes to the container', async t => {
     const calls = `start web.1\n${'kill --signal TERM web.1\n'.repeat(rounds)}`
     t.strictSame(await ended(143), { out: '', err: '', code: 143, calls })
   })
+  await t.test('during each command that passes on an earlier one', async t => {
+    const BASH_ENV = join(t.testdir({ tracer: TRACER }), 'tracer')
+    let command = ''
+    for (let step = 1; step <= STEPS_MAX && !/\bread\b/.test(command) && t.passing(); step++)
+      await t.test(`command ${step}`, async t => {
+        const { child, reached, ended } = attach(t, { name: 'early', env: { BASH_ENV, STEP: `${step}` } })
+        command = String(await once(child.stderr, 'data')).trim()
+        await reached(`SIGUSR1 during \`${command}\``, 2)
+        const { calls } = await ended(0)
+        t.strictSame(calls.match(/TERM|USR1/g).sort(), ['TERM', 'USR1'])
+      })
+    t.match(command, /\bread\b/, 'the last one waits for the next signal')
+  })
   await t.test('that has a terminal', async t => {
     const { child, output, signal, ended } = attach(t, { heads: [upgraded('raw'), WAITING] })
     output.write('up\r\n')
@@ -172,6 +203,10 @@ t.test('failures', async t => {
   await t.test('of the start', async t =>
     t.match(await attach(t, { name: 'broken' }).ended(), { err: /^port is already allocated\n$/, code: 1 }),
   )
+  await t.test('of the start leave no process that systemd would wait for', async t => {
+    const { output } = attach(t, { name: 'broken' })
+    await t.resolves(once(output, 'end', { signal: AbortSignal.timeout(SIGNAL_MS_MAX) }))
+  })
   await t.test('of Docker, in the middle of a frame', async t => {
     const { output, ended } = attach(t)
     output.write(frame('never whole\n').subarray(0, 13))
