@@ -23,6 +23,10 @@ t.test('create waits for what comes by itself, and says what does not', async t 
       [{}, { why: 'the CA refuses' }],
       'elsewhere: resolves to 203.0.113.1, and has no certificate yet: the CA refuses',
     ],
+    [
+      [{}, { expiresAt: 1, laggingProxies: ['core-02'] }],
+      'waits: resolves to 203.0.113.1, and the proxy on core-02 has not loaded its certificate yet',
+    ],
     [[{}, { expiresAt: 1 }], 'done: resolves to 203.0.113.1, and has its certificate'],
     [[{ isSettling: true }], 'waits: has records that are on their way to the name servers'],
     [[{}], 'done: resolves to 203.0.113.1'],

@@ -34,6 +34,11 @@ export function hostState({ apps = [], dns }: Partial<AppsBody>, host: string): 
   if (name.isSettling && certificate?.expiresAt === undefined)
     return say('waits', 'has records that are on their way to the name servers')
   if (certificate === undefined) return say('done', leads + notes)
+  if (certificate.laggingProxies !== undefined)
+    return say(
+      'waits',
+      `${leads}, and the proxy on ${certificate.laggingProxies.join(', ')} has not loaded its certificate yet${notes}`,
+    )
   if (certificate.expiresAt !== undefined) return say('done', `${leads}, and has its certificate${notes}`)
   // The next try is minutes away, and the reason is often one that only a person can mend.
   if (certificate.why !== '')

@@ -134,3 +134,26 @@ test('a guarded host and a redirect get certificates of their own', async t => {
     'https://admin.test -> web:80, only from 192.0.2.1, with the password of ann, certificate: 89 days\n',
   )
 })
+
+test('the status names a proxy until it serves a new certificate', async t => {
+  const certificate = async () => {
+    const { ingress } = JSON.parse((await laptop.fleetctl('apps shop --json')).slice('0 '.length))
+    return ingress.certificates.find(({ host }) => host === 'late.test')
+  }
+  // The machine whose appd has died is still up in fleet, and lags for good.
+  const [slow, dead] = [alive[0], cluster.machines.find(machine => !alive.includes(machine))]
+  const visit = machine =>
+    proxies.visit('https://late.test/', machine, { ca: lasting.root, headers: { host: 'none' } })
+  {
+    using _ = proxies.pause(slow)
+    t.match(await laptop.fleetctl('deploy -y --route late.test=web:80'), /^0 /)
+    await until(async () => {
+      const { expiresAt, laggingProxies = [] } = await certificate()
+      return expiresAt !== undefined && laggingProxies.length <= 2
+    }, SOON_MS)
+    t.strictSame((await certificate()).laggingProxies, [slow.name, dead.name].sort())
+    await t.rejects(visit(slow), /unrecognized name/)
+  }
+  await until(async () => !(await certificate()).laggingProxies.includes(slow.name), SOON_MS)
+  for (const machine of alive) t.ok((await visit(machine)).serial, machine.name)
+})

@@ -311,6 +311,8 @@ export interface CertificateBody {
   why: string
   /** With `why`: when the authority is asked again. */
   retryAt?: number
+  /** The machines whose proxy has not loaded it yet. */
+  laggingProxies?: string[]
 }
 
 export interface ServiceBody {

@@ -160,6 +160,13 @@ export class Proxies {
     return visit(url, this.addressOf(machine), this.offset + (url.startsWith('https') ? 443 : 80), more)
   }
 
+  /** Stops the master of a machine's proxy for a while. The proxy serves on, and cannot reload. */
+  pause(machine: AppMachine): Disposable {
+    const child = this.#children.get(machine)!
+    child.kill('SIGSTOP')
+    return { [Symbol.dispose]: () => void child.kill('SIGCONT') }
+  }
+
   /** Ends a machine's proxy, and cuts its connections. */
   async kill(machine: AppMachine): Promise<void> {
     const child = this.#children.get(machine)

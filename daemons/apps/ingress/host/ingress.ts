@@ -5,6 +5,7 @@ import {
   decodeRecord,
   encodeRecord,
   type IngressView,
+  markOf,
   NO_PROXY,
   type ProxyReport,
 } from '#lib/apps/ingress/records.ts'
@@ -191,6 +192,9 @@ export class Ingress {
     const report = {
       ...served,
       maintenance: served.failure ? (this.#report.maintenance ?? {}) : marksOf(wants),
+      certificates: served.failure
+        ? (this.#report.certificates ?? {})
+        : Object.fromEntries(pems.map(([host, pem]) => [host, markOf(pem)])),
     }
     this.#state = stateOf(wants, report)
     if (report.failure !== '' && report.failure !== this.#report.failure) log(`ingress: ${report.failure}`)

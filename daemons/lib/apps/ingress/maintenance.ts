@@ -1,11 +1,10 @@
 // An app whose routes answer 503 with a page: docs/protocols/apps-ingress.md, "Maintenance".
 
-import { hash } from 'node:crypto'
 import { UserError } from '../../errors.ts'
-import type { Head, Maintenance } from '../head.ts'
+import type { Head } from '../head.ts'
 import type { AppState, FleetView } from '../rollout/view.ts'
 import type { AppBody } from '../shapes.ts'
-import type { IngressView, ProxyReport } from './records.ts'
+import { type IngressView, markOf, type ProxyReport } from './records.ts'
 import { type Wants, wantsOf } from './wants.ts'
 
 /** HAProxy keeps a whole answer in one buffer, which has twice this. */
@@ -63,7 +62,7 @@ export function withMaintenance(wants: Wants, apps: ReadonlyMap<string, AppState
 /** `marksOf` returns what a proxy with these routes reports. */
 export function marksOf({ routes }: Wants): Record<string, string> {
   const byApp = new Map(routes.map(({ app, maintenance }) => [app, maintenance]))
-  return Object.fromEntries([...byApp].flatMap(([app, one]) => (one ? [[app, markOf(one)]] : [])))
+  return Object.fromEntries([...byApp].flatMap(([app, one]) => (one ? [[app, markOf(one.page ?? '')]] : [])))
 }
 
 /** `maintenanceOf` returns the fields of an app's status. They do not have the page. */
@@ -75,7 +74,7 @@ export function maintenanceOf(
   const { name, head } = app
   // An older appd leaves the field in the head of an app that it undeploys.
   const own = head.phase === 'removing' || head.phase === 'removed' ? undefined : head.maintenance
-  const mark = own && markOf(own)
+  const mark = own && markOf(own.page ?? '')
   const lags = ({ maintenance = {} }: ProxyReport): boolean =>
     (Object.hasOwn(maintenance, name) ? maintenance[name] : undefined) !== mark
   const lagging = proxies && wantsOf([app]).routes.length > 0 ? namesOf(view, proxies, lags) : []
@@ -83,10 +82,6 @@ export function maintenanceOf(
     ...(own && { maintenance: { since: own.since, by: own.by, hasPage: own.page !== undefined } }),
     ...(lagging.length > 0 && { laggingProxies: lagging }),
   }
-}
-
-function markOf({ page = '' }: Maintenance): string {
-  return hash('sha256', page).slice(0, 16)
 }
 
 function namesOf(

@@ -1,5 +1,7 @@
 // The values that the appds share in etcd about proxies and certificates: docs/protocols/apps-ingress.md, "Keys".
 
+import { hash } from 'node:crypto'
+
 const FORMAT = 1
 
 /** `ProxyReport` is one machine's word about its proxy. */
@@ -19,6 +21,8 @@ export interface ProxyReport {
   maintenance?: Record<string, string>
   /** It serves `ruledRoutes`, and compresses. */
   knowsRules?: boolean
+  /** By each host, the `markOf` the certificate that it has loaded. A machine of an earlier release lacks this field. */
+  certificates?: Record<string, string>
 }
 
 /** `Order` is the state of one host's certificate from an authority. */
@@ -67,6 +71,11 @@ export function nextTryOf(
 ): number {
   const isDeployed = Object.entries(present).some(([app, number]) => deploys?.[app] !== number)
   return failures > 0 && isDeployed ? Math.min(dueAt, earliestAt) : dueAt
+}
+
+/** `markOf` stands for a page or a certificate in a report. */
+export function markOf(text: string): string {
+  return hash('sha256', text).slice(0, 16)
 }
 
 /** `encodeRecord` returns the value of a key. */

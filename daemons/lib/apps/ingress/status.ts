@@ -2,7 +2,7 @@ import type { ProxyChoices } from '../revision.ts'
 import type { AppState, FleetView } from '../rollout/view.ts'
 import type { CertificateBody, IngressBody } from '../shapes.ts'
 import { lifeOf } from './pem.ts'
-import { type Deploys, type IngressView, NO_ORDER, nextTryOf, type ProxyReport } from './records.ts'
+import { type Deploys, type IngressView, markOf, NO_ORDER, nextTryOf, type ProxyReport } from './records.ts'
 import { isRuled } from './rules.ts'
 import {
   HTTP_PORT,
@@ -56,7 +56,7 @@ export function ingressOf(
         'needs an update',
       ),
     ],
-    certificates: [...wants.hosts].map(([host, source]) => certificateOf(host, source, ingress)),
+    certificates: [...wants.hosts].map(([host, source]) => certificateOf(host, source, ingress, proxies)),
   }
 }
 
@@ -95,13 +95,26 @@ function certificateOf(
   host: string,
   source: { pem: string } | { url: string; deploys?: Deploys },
   { orders }: IngressView,
+  proxies: readonly Reported[],
 ): CertificateBody {
-  if ('pem' in source) return { host, expiresAt: lifeOf(source.pem).expiresAt, isOwn: true, why: '' }
+  if ('pem' in source) return { host, ...servingOf(host, source.pem, proxies), isOwn: true, why: '' }
   const order = orders.get(host) ?? NO_ORDER
   const { pem, url, why } = order
   const failure =
     url === source.url && why !== '' ? { why, retryAt: nextTryOf(order, source.deploys) } : { why: '' }
-  return { host, ...(pem !== '' && { expiresAt: lifeOf(pem).expiresAt }), isOwn: false, ...failure }
+  return { host, ...(pem !== '' && servingOf(host, pem, proxies)), isOwn: false, ...failure }
+}
+
+function servingOf(
+  host: string,
+  pem: string,
+  proxies: readonly Reported[],
+): Pick<CertificateBody, 'expiresAt' | 'laggingProxies'> {
+  const mark = markOf(pem)
+  const lagging = proxies.flatMap(({ name, certificates }) =>
+    certificates && certificates[host] !== mark ? name : [],
+  )
+  return { expiresAt: lifeOf(pem).expiresAt, ...(lagging.length > 0 && { laggingProxies: lagging }) }
 }
 
 function namesOf(reports: readonly Reported[]): string {
