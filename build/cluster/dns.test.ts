@@ -2,8 +2,10 @@ import t from 'tap'
 import { endingLines, hostState, leavingLine } from './dns.ts'
 
 const SHOP = 'shop.example.com'
-const listing = (name, certificate, failure) => ({
-  apps: [{ ingress: { certificates: certificate ? [{ host: SHOP, why: '', ...certificate }] : [] } }],
+const listing = (name, certificate, failure, troubles = []) => ({
+  apps: [
+    { ingress: { troubles, certificates: certificate ? [{ host: SHOP, why: '', ...certificate }] : [] } },
+  ],
   dns: {
     ...{ provider: 'hetzner', machines: [{ id: 'm', address: '203.0.113.9' }], failure },
     names: [{ name: SHOP, kind: 'followed', addresses: ['203.0.113.1'], notes: [], ...name }],
@@ -27,6 +29,10 @@ t.test('create waits for what comes by itself, and says what does not', async t 
       [{}, { expiresAt: 1, laggingProxies: ['core-02'] }],
       'waits: resolves to 203.0.113.1, and the proxy on core-02 has not loaded its certificate yet',
     ],
+    ...[{}, { laggingProxies: ['core-02'] }].map(lag => [
+      [{}, { expiresAt: 1, ...lag }, undefined, ['the proxy on core-02 refuses this app']],
+      'elsewhere: resolves to 203.0.113.1, but the proxy on core-02 refuses this app',
+    ]),
     [[{}, { expiresAt: 1 }], 'done: resolves to 203.0.113.1, and has its certificate'],
     [[{ isSettling: true }], 'waits: has records that are on their way to the name servers'],
     [[{}], 'done: resolves to 203.0.113.1'],

@@ -27,13 +27,18 @@ export function hostState({ apps = [], dns }: Partial<AppsBody>, host: string): 
       `has no records yet: ${dns!.failure?.why ?? 'see orlop dns'}`,
     )
   const leads = name.kind === 'alias' ? 'leads here by a CNAME' : `resolves to ${name.addresses.join(', ')}`
-  const certificate = apps
-    .flatMap(({ ingress }) => ingress?.certificates ?? [])
-    .find(one => one.host === host)
+  const owners = apps.flatMap(({ ingress }) =>
+    ingress?.certificates.some(one => one.host === host) ? ingress : [],
+  )
+  const certificate = owners[0]?.certificates.find(one => one.host === host)
   // A resolver that asks too early remembers for up to an hour that there is no such name.
   if (name.isSettling && certificate?.expiresAt === undefined)
     return say('waits', 'has records that are on their way to the name servers')
   if (certificate === undefined) return say('done', leads + notes)
+  // A certificate is of no use at a proxy that refuses the app or lacks port 443, and waiting does not mend that.
+  const troubles = owners.flatMap(one => one.troubles).join('; ')
+  if (certificate.expiresAt !== undefined && troubles !== '')
+    return say('elsewhere', `${leads}, but ${troubles}${notes}`)
   if (certificate.laggingProxies !== undefined)
     return say(
       'waits',

@@ -21,7 +21,7 @@ export interface ProxyReport {
   maintenance?: Record<string, string>
   /** It serves `ruledRoutes`, and compresses. */
   knowsRules?: boolean
-  /** By each host, the `markOf` the certificate that it has loaded. A machine of an earlier release lacks this field. */
+  /** By each host, the `markOf` the certificate that it has loaded, unless `refused` has the app. An earlier release lacks this field. */
   certificates?: Record<string, string>
 }
 
