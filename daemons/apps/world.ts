@@ -1,6 +1,7 @@
 import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
 import type { FailoverBody } from '#lib/apps/failover/status.ts'
 import type { Seed, Transfer } from '#lib/apps/head.ts'
+import type { JobsView } from '#lib/apps/jobs/status.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import type { DnsBody } from '#lib/dns/shapes.ts'
@@ -67,6 +68,15 @@ export interface Failover {
   notesFor(app: string): string[]
   /** Returns when this machine may run a container on the app's home. With its ID, the fence then knows it. */
   admit(app: string, progress: (line: string) => void, signal: AbortSignal, container?: string): Promise<void>
+}
+
+/** `Jobs` is what listings need to know about the runs of jobs. */
+export interface Jobs {
+  /** Returns when `view` knows the jobs of these apps. @throws UserError */
+  readyFor(apps: readonly AppState[]): Promise<void>
+  view(): JobsView
+  /** Returns a function that ends the subscription. */
+  onChange(listener: () => void): () => void
 }
 
 /** `Publish` puts the value of a challenge into DNS, and returns when a CA can find it. @throws UserError */

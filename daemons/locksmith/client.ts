@@ -4,6 +4,7 @@ import type { EtcdNode } from '#lib/etcd/types.ts'
 import { readConfig } from './core/config.ts'
 import { type Environment, FLAGS, readStore } from './core/locksmith-flags.ts'
 import { decodeSemaphore } from './core/semaphore.ts'
+import { lookAtWindow } from './core/window.ts'
 
 export { FOLDER as LOCK_FOLDER } from './core/places.ts'
 
@@ -20,6 +21,26 @@ export function refusalOf(env: Environment): string | undefined {
     const line = describeFailure(error)
     if (line === undefined) throw error
     return line
+  }
+}
+
+/** `nextWindow` says when these variables next let the machine restart. Undefined for any time, for never, and for invalid ones. */
+export function nextWindow(
+  env: Environment,
+  now: Date,
+): { opensAt: number; lengthMs: number; everyMs: number } | undefined {
+  try {
+    const { strategy, window } = readConfig(env)
+    if (window === undefined || strategy === 'off') return undefined
+    const everyMs = (window.day === undefined ? 1 : 7) * 24 * 3_600_000
+    return {
+      opensAt: now.getTime() + lookAtWindow(window, now).opensInMs,
+      lengthMs: window.lengthMs,
+      everyMs,
+    }
+  } catch (error) {
+    if (describeFailure(error) === undefined) throw error
+    return undefined
   }
 }
 

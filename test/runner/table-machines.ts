@@ -612,6 +612,14 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: RESTARTS,
   },
+  {
+    path: 'test/vm/updates/jobs.test.ts',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 4500,
+    image: 'quick',
+    of: RESTARTS,
+  },
   { path: 'test/vm/updates/', needs: 'machines', tier: 'long', seconds: 3600, image: 'quick', of: RESTARTS },
   {
     path: 'test/vm/backups/points.test.ts',
@@ -638,6 +646,14 @@ export const ON_MACHINES: readonly Listed[] = [
     of: APPS,
   },
   { path: 'test/vm/backups/', needs: 'machines', tier: 'long', seconds: 2400, image: 'quick', of: APPS },
+  {
+    path: 'test/vm/apps/hooks.test.ts',
+    needs: 'machine',
+    tier: 'long',
+    seconds: 900,
+    image: 'quick',
+    of: APPS,
+  },
   { path: 'test/vm/apps/', needs: 'machines', tier: 'long', seconds: 1000, image: 'quick', of: APPS },
   {
     path: 'test/vm/move.test.ts',

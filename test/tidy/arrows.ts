@@ -95,6 +95,7 @@ function problemOf(path: string, specifier: string): string | undefined {
 const BUNDLED = [
   '@bufbuild/protobuf',
   '@bufbuild/protobuf/wire',
+  'croner',
   'yaml',
   'tar-stream',
   'xz-decompress',

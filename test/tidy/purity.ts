@@ -17,6 +17,7 @@ function mustBePure(path: string): boolean {
 /** `COMPUTING` lists the modules of Node, and the packages, that only compute. */
 const COMPUTING = new Set([
   '@rgrove/parse-xml',
+  'croner',
   'jsonc-parser/lib/esm/impl/scanner.js',
   'node:assert',
   'node:buffer',

@@ -1,8 +1,10 @@
 import type { Firewalls } from '#lib/apps/access/reach.ts'
 import type { Head } from '#lib/apps/head.ts'
+import type { MachineFacts } from '#lib/apps/machines.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
+import { hasJobsOrHooks, jobRemarks } from '#lib/apps/plan/jobs.ts'
 import { type Cluster, outline, type Plan, planOf, pullerFor, runningOf } from '#lib/apps/plan/plan.ts'
 import { applyTags } from '#lib/apps/plan/tags.ts'
 import type { Project } from '#lib/apps/project.ts'
@@ -40,6 +42,8 @@ export interface Planning extends ImageSources {
   unreachable?(): Promise<string[]>
   /** Names the machines of a cluster that restart for updates without the reboot lock. */
   unlocked?(): Promise<string[]>
+  /** Returns the facts of the machines that answer, by name. */
+  machines?(): Promise<ReadonlyMap<string, MachineFacts>>
   /** Says why the system's fixes do not arrive. */
   warning?(): Promise<string | undefined>
   backups?: Backups | undefined
@@ -122,6 +126,8 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
     revision && needsProxy
       ? await planning.dns?.review(revision, running, proxies?.withoutDns ?? [])
       : undefined
+  const machines = revision && hasJobsOrHooks(revision) ? await planning.machines?.() : undefined
+  const jobs = machines && jobRemarks(revision!, running, machines)
   return {
     ...body,
     notes: [
@@ -129,12 +135,13 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
       ...said.reminders,
       ...body.notes,
       ...(dns?.notes ?? []),
+      ...(jobs?.notes ?? []),
       ...backups,
       ...lockNotes(unlocked),
     ],
     ...(reminders.length > 0 && { reminders }),
     ...(warning && { warning }),
-    refusals: [...said.refusals, ...body.refusals, ...(dns?.refusals ?? [])],
+    refusals: [...said.refusals, ...body.refusals, ...(dns?.refusals ?? []), ...(jobs?.refusals ?? [])],
     unsent,
     wanted,
   }

@@ -30,6 +30,7 @@ import { LocalFleet } from '../fleet/host/fleet.ts'
 import { hostNamesFrom } from '../fleet/host/names.ts'
 import { noteAnswers } from '../ingress/host/ask.ts'
 import { Ingress } from '../ingress/host/ingress.ts'
+import { openJobs } from '../jobs/host/parts.ts'
 import { Leader } from '../leader/leader.ts'
 import { PlannedRestart } from '../restart/restart.ts'
 import { AppStore } from '../store/store.ts'
@@ -62,7 +63,8 @@ export async function runDaemon(
     around,
     signal,
   )
-  const { machineId, keys, store, fleet, sites, images, data, ingress, mesh, backups, failover, dns } = parts
+  const { machineId, keys, store, fleet, sites, images, data, ingress, mesh, backups, failover, dns, jobs } =
+    parts
   const traffic = new Traffic({ ...own, haproxy: ingress.proxy.haproxy, minuteMs: around.roundMs })
   const apps = async () => allWithTraffic(...(await Promise.all([listing(parts), traffic.look()])))
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
@@ -70,7 +72,7 @@ export async function runDaemon(
   const server = new ApiServer(
     [
       ...appRoutes(parts).concat(maintenanceRoute(parts), answersRoute(store, around.proxy.nameServer)),
-      ...[alerts, backups, failover, traffic, dns].flatMap(part => part.routes),
+      ...[alerts, backups, failover, traffic, dns, jobs].flatMap(part => part.routes),
       ...drainRoutes({ store, fleet, ingress, restart, dns }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
@@ -83,7 +85,9 @@ export async function runDaemon(
   )
   void store.run(signal)
   const leading = { watchers, noteAnswers: noteAnswers.bind(null, around.proxy.nameServer) }
-  void new Leader({ ...own, ...leading, siteOf: id => sites.of(id), clock, log }).run(signal)
+  const leader = new Leader({ ...own, ...leading, siteOf: id => sites.of(id), clock, log })
+  void leader.run(signal)
+  void jobs.schedule(() => leader.isLeading)
   for (const part of [ingress, restart, monitor, traffic]) void part.run(signal)
   void keepLoginWarning({ keys, version: () => readVersion(root) }, around, signal)
   void followForNginx({ mesh, docker, machineId, log, onListing }, signal)
@@ -131,7 +135,8 @@ async function openParts(etcd: KeyStoreOptions, around: Surroundings, signal: Ab
   const units = new Units({ root, docker, mesh, store, data, monitor, users, ...starting })
   const own = { root, machineId, keys, store, fleet, sites }
   const firewalls = new FirewallWatch(own)
-  const parts = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls, dns }
+  const jobs = openJobs({ machine, keys, store, fleet, units, isTrial, log }, signal)
+  const parts = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls, dns, jobs }
   return { own, parts, docker, units, monitor, restart, imageParts, onListing }
 }
 

@@ -61,6 +61,10 @@ export class Leader {
     })
   }
 
+  get isLeading(): boolean {
+    return this.#lease.isHeld
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     const { store, fleet, clock, watchers = [] } = this.#options
     const wanted = new Wakeup()

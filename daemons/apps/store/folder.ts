@@ -14,6 +14,8 @@ export interface FolderOptions<T> {
   /** Returns undefined for a value that cannot be read. */
   decode(text: string, name: string): T | undefined
   onChange(): void
+  /** It also has the keys one level further down, as `DIRECTORY/NAME`. */
+  isDeep?: boolean
 }
 
 /** `KeyFolder` keeps a watched copy of the keys in one directory. While etcd is away, the copy stays as it is. */
@@ -65,15 +67,17 @@ export class KeyFolder<T> {
   }
 
   async #list(signal: AbortSignal): Promise<number> {
-    const { keys, clock, onChange } = this.#options
-    const list = (late: AbortSignal) => keys.get(this.#key, { quorum: true }, late)
+    const { keys, clock, onChange, isDeep } = this.#options
+    const list = (late: AbortSignal) =>
+      keys.get(this.#key, { quorum: true, ...(isDeep && { recursive: true }) }, late)
     const { node, index } = await within(clock, REQUEST_MS_MAX, list, signal).catch(error => {
       if (hasCode(error, ErrorCode.keyNotFound)) return { node: undefined, index: error.index }
       throw error
     })
     this.values.clear()
     this.indexes.clear()
-    for (const child of node?.nodes ?? []) this.#take(child, false)
+    for (const child of node?.nodes ?? [])
+      for (const leaf of isDeep && child.dir ? (child.nodes ?? []) : [child]) this.#take(leaf, false)
     this.isFresh = true
     onChange()
     return index

@@ -241,13 +241,18 @@ export class AppStore {
     )
   }
 
-  async #ask<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    try {
-      return await within(this.#options.clock, REQUEST_MS_MAX, request)
-    } catch (error) {
-      const line = error instanceof CancelledError ? 'etcd does not answer in time' : storeSentence(error)
-      throw line === undefined ? error : new StoreAway(line)
-    }
+  #ask<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return askEtcd(this.#options.clock, request)
+  }
+}
+
+/** `askEtcd` bounds a request. @throws StoreAway */
+export async function askEtcd<T>(clock: Clock, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  try {
+    return await within(clock, REQUEST_MS_MAX, request)
+  } catch (error) {
+    const line = error instanceof CancelledError ? 'etcd does not answer in time' : storeSentence(error)
+    throw line === undefined ? error : new StoreAway(line)
   }
 }
 

@@ -69,12 +69,12 @@ export function outlineOfRollback(app: AppBody, asked: number | undefined): Roll
 
 /** `undeployLines` is the plan of a removal. */
 export function undeployLines(app: AppBody, deletesData: boolean): string[] {
-  const { name, target, services, ports, home, data = [] } = app
+  const { name, target, services, jobs = [], ports, home, data = [] } = app
   const gone = (name: string, detail: string): Change => ({ sign: '-', name, detail })
   return [
     `${name}${target === 0 ? '' : `, revision ${target},`} is to be removed`,
     ...changeLines([
-      ...services.map(one => gone(one.name, one.image)),
+      ...[...services, ...jobs].map(one => gone(one.name, one.image)),
       ...(app.published ?? publishedOf({ ports, services: [] })).map(one =>
         gone(portName(one), portWay(one)),
       ),

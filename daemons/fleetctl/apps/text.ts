@@ -21,6 +21,7 @@ import { PORT_CLOSED, UNHEALTHY } from '#lib/apps/status/lines.ts'
 import { errorsText, latencyText, uncountedLines, urlsText } from '#lib/apps/traffic/text.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
 import { clockText } from '#lib/text/words.ts'
+import { jobLines } from './jobs.ts'
 import { maintenanceLines } from './maintenance.ts'
 import { lastExitText, memoryText, restartsOf } from './past.ts'
 import { changeLines, historyLines } from './revisions.ts'
@@ -175,11 +176,11 @@ function trafficLines(apps: readonly AppBody[]): string[] {
   ]
 }
 
-function accessNotes({ name, published = [], services }: AppBody): string[] {
+function accessNotes({ name, published = [], services, jobs = [] }: AppBody): string[] {
   const open = published
     .filter(({ reach }) => reach === 'public')
     .map(port => portName(port) + (port.database === undefined ? '' : ` (${port.database})`))
-  const roots = services.filter(({ root }) => root !== undefined).map(one => one.name)
+  const roots = [...services, ...jobs].filter(({ root }) => root !== undefined).map(one => one.name)
   return [
     ...(open.length === 0 ? [] : [`${name} is PUBLIC at ${[...new Set(open)].join(', ')}`]),
     ...(roots.length === 0 ? [] : [`${name} can act as root on all machines (${roots.join(', ')})`]),
@@ -188,7 +189,7 @@ function accessNotes({ name, published = [], services }: AppBody): string[] {
 
 /** `appLines` shows one app. `backupAt` is the time of its last backup, if its home is unreachable. */
 export function appLines(app: AppBody, now: number, backupAt?: number): string[] {
-  const { name, target, services, home, revisions, failure } = app
+  const { name, target, services, jobs = [], home, revisions, failure } = app
   // Machines of an older release report neither.
   const hasFacts = services.some(one => restartsOf(one) !== undefined)
   const facts = (...cells: string[]): string[] => (hasFacts ? cells : [])
@@ -206,9 +207,12 @@ export function appLines(app: AppBody, now: number, backupAt?: number): string[]
       ? []
       : columns([['SERVICE', 'READY', 'MACHINES', ...facts('RESTARTS', 'MEMORY'), 'WHY'], ...rows])),
     ...services.map(lastExitText).flatMap(text => (text === '' ? [] : `last exit: ${text}`)),
+    ...jobLines(jobs, now, columns),
     ...entranceLines(app, now),
     ...trafficLines([app]),
-    ...services.flatMap(one => (one.root === undefined ? [] : `${one.name} ${rootText(one.root)}`)),
+    ...[...services, ...jobs].flatMap(one =>
+      one.root === undefined ? [] : `${one.name} ${rootText(one.root)}`,
+    ),
     ...(home === undefined ? [] : [`data: on ${home.name}${home.isUp ? '' : ', which is unreachable'}`]),
     ...(app.failover ? failoverLines(app.failover, now) : []),
     ...(backupAt === undefined
@@ -276,7 +280,7 @@ function stateOf(app: AppBody): string {
   return phaseOf(app) + (app.maintenance ? ', in MAINTENANCE' : '')
 }
 
-function phaseOf({ phase, services, waiting, ingress, traffic }: AppBody): string {
+function phaseOf({ phase, services, jobs, waiting, ingress, traffic }: AppBody): string {
   if (phase === 'removed') return 'removed, its data is kept'
   if (phase !== 'running' && phase !== 'failed')
     return waiting === '' ? phase : `${phase}, waits for ${waiting}`
@@ -290,6 +294,7 @@ function phaseOf({ phase, services, waiting, ingress, traffic }: AppBody): strin
     phase +
     some(down, 'is down', 'are down') +
     some(short, 'lacks instances', 'lack instances') +
+    (jobs?.some(({ failure }) => failure) ? ', a job has failed' : '') +
     (traffic?.routes.some(({ isFailing }) => isFailing) ? ', a route mostly answers 5xx' : '') +
     (isTroubled ? ', a port or route has trouble' : '')
   )

@@ -3,6 +3,10 @@ import { nameFromArgument } from '#lib/fleet/unit/name.ts'
 import type { Command, Context } from '../command.ts'
 
 const VERBS = ['start', 'stop', 'restart']
+const JOBS: Readonly<Record<string, string>> = {
+  start: 'lets a job run at its times again. With the app, all jobs start',
+  stop: "ends a job's run, and skips its times. With the app, all jobs stop",
+}
 
 /** `alsoForApps` lets `start`, `stop` and `restart` take an app and its services. It returns other commands as they are. */
 export function alsoForApps(command: Command): Command {
@@ -14,7 +18,7 @@ export function alsoForApps(command: Command): Command {
     ...command,
     summary: `${name[0]!.toUpperCase()}${name.slice(1)} an app, some of its services, or units`,
     usage: `${command.usage} | APP [SERVICE...]`,
-    description: `${description}\n\nfleetctl ${name} shop        all services of an app, ${order}\nfleetctl ${name} shop web    one of them`,
+    description: `${description}\n\nfleetctl ${name} shop        all services of an app, ${order}\nfleetctl ${name} shop web    one of them${name === 'restart' ? '' : `\nfleetctl ${name} shop JOB    ${JOBS[name]}`}`,
     async run(context) {
       return (await meansApp(context)) ? await context.io.runApps!(name, context) : await command.run(context)
     },

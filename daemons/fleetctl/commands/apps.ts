@@ -104,6 +104,7 @@ fleetctl redeploy shop web=sha-4f2a     # another tag of the same repository, or
     summary: 'List the apps, or show the services of one',
     usage: '[APP [REVISION]]',
     description: `With APP it also says why a service is down, why the last roll-out failed, and what each revision has changed.
+Each job has its next time and its last five runs.
 
 fleetctl apps
 fleetctl apps shop
@@ -163,11 +164,15 @@ fleetctl exec shop db pg_dumpall -U postgres > shop.sql`,
   {
     name: 'run',
     effect: 'runs',
-    summary: 'Run a command in a new container of a service',
-    usage: 'APP SERVICE [COMMAND...]',
+    summary: 'Run a job, or a command in a new container of a service',
+    usage: 'APP SERVICE|JOB [COMMAND...]',
     description: `The container has the service's image, variables, files and data, but gets none of its requests. It is removed
-when the command exits. The service need not run, and may be a job.
+when the command exits. The service need not run.
 
+A job without a command or flag gets a run that is recorded like those of its schedule. Its lines and exit status are
+passed on, and it goes on if you leave.
+
+fleetctl run shop invoices
 fleetctl run shop web rake db:migrate
 fleetctl run -u root -e DEBUG=1 shop web sh`,
     flags: [list(['env', 'e'], 'NAME[=VALUE]', 'a variable; without a value, yours'), ...INSIDE],

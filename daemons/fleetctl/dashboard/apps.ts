@@ -7,11 +7,14 @@ import type { BackupRow } from '#lib/apps/backup/shapes.ts'
 import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
 import { toText } from '#lib/apps/ingress/spelling.ts'
 import { urlOf } from '#lib/apps/ingress/wants.ts'
+import type { JobBody } from '#lib/apps/jobs/shapes.ts'
+import { nextText, outcomeText, runName, scheduleText } from '#lib/apps/jobs/status.ts'
 import type { AppBody, ServiceBody } from '#lib/apps/shapes.ts'
 import type { AppTraffic } from '#lib/apps/traffic/shapes.ts'
 import { trafficText, uncountedLines, urlsText } from '#lib/apps/traffic/text.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
 import { moveOf, serviceState } from '#lib/troubles/apps.ts'
+import { jobTroubles } from '#lib/troubles/jobs.ts'
 import { deployText, lastExitText, memoryText, restartsOf } from '../apps/past.ts'
 import type { AccessRow, AppRow, ServiceRow, Trouble } from './shapes.ts'
 import { byLevel, counted } from './words.ts'
@@ -19,7 +22,7 @@ import { byLevel, counted } from './words.ts'
 export { appTroubles, moveOf } from '#lib/troubles/apps.ts'
 
 /** `appRow` describes an app that has these troubles. */
-export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
+export function appRow(app: AppBody, troubles: readonly Trouble[], now = 0): AppRow {
   const { name, phase, target, waiting, services } = app
   // An older appd does not say who reaches them.
   const ports = app.published === undefined ? app.ports : []
@@ -45,7 +48,10 @@ export function appRow(app: AppBody, troubles: readonly Trouble[]): AppRow {
     ],
     ...(app.traffic && { traffic: trafficRows(app.traffic) }),
     ...(access.length > 0 && { access }),
-    services: services.map(service => serviceRow(app, service)),
+    services: [
+      ...services.map(service => serviceRow(app, service)),
+      ...(app.jobs ?? []).map(job => jobRow(app, job, now)),
+    ],
   }
 }
 
@@ -64,7 +70,7 @@ function trafficRows(traffic: AppTraffic): AccessRow[] {
 
 /** These are no troubles: a user may want each of them, and a trouble that lasts sends an alert. */
 function accessRows(app: AppBody): AccessRow[] {
-  const { published = [], firewallNotes = [], services } = app
+  const { published = [], firewallNotes = [], services, jobs = [] } = app
   const rows = [
     ...allRoutes(app)
       .filter(route => route.redirect !== undefined || rulesText(route) !== '')
@@ -75,7 +81,7 @@ function accessRows(app: AppBody): AccessRow[] {
       isWarning: port.warning !== undefined,
     })),
     ...firewallNotes.map(text => ({ what: 'firewall', text, isWarning: true })),
-    ...services.flatMap(({ name, root }) =>
+    ...[...services, ...jobs].flatMap(({ name, root }) =>
       root ? { what: name, text: rootText(root), isWarning: true } : [],
     ),
   ]
@@ -99,6 +105,33 @@ function serviceRow(app: AppBody, service: ServiceBody): ServiceRow {
     why,
     dots,
     ...(facts !== '' && { facts }),
+  }
+}
+
+function jobRow(app: AppBody, job: JobBody, now: number): ServiceRow {
+  const { name, image, schedule, runs, instances, pausedBy } = job
+  const { dots } = serviceState(app, {
+    name,
+    kind: 'job',
+    image,
+    since: 0,
+    ready: 0,
+    wanted: 0,
+    why: '',
+    instances,
+  })
+  const last = runs.findLast(({ unit }) => unit !== undefined)
+  const isTroubled = jobTroubles(app, job, now).length > 0
+  const outcome = last ? `${runName(last, now)}: ${outcomeText(last, now)}` : 'no run yet'
+  const next = schedule && (pausedBy ? nextText(job, now) : `next ${nextText(job, now)}`)
+  return {
+    name,
+    image: image.replace(/@sha256:.*/, ''),
+    level: isTroubled ? 'warn' : pausedBy ? 'idle' : dots.length > 0 ? 'moving' : 'good',
+    ready: 'job',
+    why: isTroubled ? outcome : '',
+    facts: [scheduleText(schedule), next, !isTroubled && outcome].filter(Boolean).join(' · '),
+    dots,
   }
 }
 

@@ -21,7 +21,7 @@ export function overviewOf(seen: Seen, now: number): Overview {
   const apps = seen.apps?.apps.map(app => {
     const backups = seen.apps?.backups?.apps.find(({ name }) => name === app.name)
     const troubles = [...appTroubles(app, now), ...(backups ? backupTroubles({ apps: [backups] }, now) : [])]
-    return { ...appRow(app, troubles), ...(backups && { backup: backupText(backups, now) }) }
+    return { ...appRow(app, troubles, now), ...(backups && { backup: backupText(backups, now) }) }
   })
   // Only a cluster with apps needs appd.
   const needsAppd = seen.units.some(({ name }) => name === APPS_UNIT)

@@ -68,6 +68,10 @@ export interface MachineFacts {
   fellBack?: { version: string; reason: string; willRetry?: boolean }
   /** `REBOOT_STRATEGY`, or its default. */
   rebootStrategy?: string
+  /** The next opening, in milliseconds since 1970. Absent if the machine may restart at any time, or never does. */
+  rebootWindow?: { opensAt: number; lengthMs: number; everyMs: number }
+  /** Its release runs jobs and hooks. */
+  knowsJobs?: boolean
   /** The last line of locksmithd, while it runs. */
   restart?: string
 }

@@ -10,6 +10,8 @@ export interface Instance {
 export const NAME_BYTES_MAX = 40
 /** A service's name is a label of DNS. Real projects come close to its limit. */
 export const SERVICE_BYTES_MAX = 63
+/** The units of a job's runs have numbers from this one on, far above those of instances and their stand-ins. */
+export const FIRST_RUN_INDEX = 1001
 /** This global unit keeps `appd` running on every machine while an app is deployed. */
 export const APPS_UNIT = 'apps.service'
 

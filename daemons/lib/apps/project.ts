@@ -46,6 +46,8 @@ export interface KnownChoices {
   knownChoices?: readonly (keyof ProxyChoices | 'tags')[]
   /** It has read the file's x-routes. */
   knowsFileRoutes?: boolean
+  /** It has read the file's jobs and hooks. */
+  knowsJobs?: boolean
 }
 
 export interface TranslateInput {

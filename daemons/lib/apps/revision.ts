@@ -14,6 +14,11 @@ export interface Revision {
   choices: Choices
   /** Sorted by name. */
   services: Service[]
+  /**
+   * Those that run at their times or by hand. The container of each is a service of its name with the count 0, so that a
+   * release without jobs never starts it, and still keeps its image and data.
+   */
+  jobs?: Job[]
   /** The data of all services, each once. */
   data: Datum[]
   /** TCP ports that answer on every machine. */
@@ -29,6 +34,33 @@ export interface Revision {
   /** The names of the internal networks that it defines, shared ones too. */
   internalNetworks?: string[]
   deployed?: Deployed
+}
+
+export interface Job {
+  name: string
+  schedule?: Schedule
+  forbidsManual?: true
+  /** The jobs that it depends on. A run by hand runs them first. */
+  after?: string[]
+}
+
+export interface Schedule {
+  /** Five fields of numbers. */
+  cron: string
+  /** An IANA name. */
+  zone: string
+  /** For a time that comes while a run is in progress. */
+  concurrency: 'forbid' | 'queue'
+  missedFires: 'one' | 'skip'
+}
+
+/** `Hook` is a command in a running container, as Docker's `POST /containers/ID/exec` takes it. It may hold secrets. */
+export interface Hook {
+  Cmd: string[]
+  User?: string
+  WorkingDir?: string
+  Env?: string[]
+  Privileged?: true
 }
 
 export interface Deployed {
@@ -82,6 +114,10 @@ export interface Service {
   parallelism?: number
   /** Old instances stop before their replacements start, `parallelism` at a time. The versions do run side by side. */
   stopsEach?: true
+  /** Set for a job that is a step of this service's `pre_start`. */
+  stepOf?: string
+  postStart?: Hook[]
+  preStop?: Hook[]
   dependsOn: string[]
   /** Those of `dependsOn` whose condition is only `service_started`. */
   startsAfter?: string[]

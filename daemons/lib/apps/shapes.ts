@@ -4,6 +4,7 @@ import type { Protocol } from '../firewall/policy.ts'
 import type { BackupsBody } from './backup/shapes.ts'
 import type { FailoverBody } from './failover/status.ts'
 import type { Home, Phase, RolloutFailure, Seed, WorkNote } from './head.ts'
+import type { JobBody } from './jobs/shapes.ts'
 import type { ChoiceChanges, Project } from './project.ts'
 import type { ContainerReport } from './reports.ts'
 import type { Deployed, ImageFacts, Port, Route } from './revision.ts'
@@ -25,6 +26,7 @@ import type { AppTraffic } from './traffic/shapes.ts'
  *   POST   /v1/apps/APP/planned-rollback  RollbackBody with `plan`, AppBody; 409 if the plan would now be another
  *   POST   /v1/apps/APP/again             AgainBody, AppBody
  *   POST   /v1/apps/APP/maintenance       MaintenanceOrder, AppBody
+ *   POST   /v1/apps/APP/jobs/…            see jobs/shapes.ts
  *   POST   /v1/apps/APP/run               RunBody, lines to OneOffBody
  *   DELETE /v1/apps/APP[?data=delete]     AppBody
  *   GET    /v1/apps/APP/export[?live=1]   a tar, from the home
@@ -237,6 +239,8 @@ export interface AppBody {
   data?: string[]
   failure?: RolloutFailure
   services: ServiceBody[]
+  /** Those that run at their times or by hand. Absent if it has none. */
+  jobs?: JobBody[]
   /** The proxy's. */
   ports: Port[]
   /** All ports, also Docker's, and who reaches them. An older appd leaves it out. */

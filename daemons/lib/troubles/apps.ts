@@ -8,6 +8,7 @@ import type { AppBody, InstanceBody, ServiceBody } from '../apps/shapes.ts'
 import { causeOf } from '../apps/status/cause.ts'
 import { workText } from '../apps/status/work.ts'
 import { failoverTroubles } from './failover.ts'
+import { jobTroubles } from './jobs.ts'
 import { maintenanceTroubles } from './maintenance.ts'
 import { isStopped, routeTroubles } from './routes.ts'
 import type { AlertHints, Dot, Level, Trouble } from './shapes.ts'
@@ -84,6 +85,7 @@ export function appTroubles(app: AppBody, now: number, backupAt?: number): Troub
     ...short,
     ...routeTroubles(app),
     ...slowTroubles(app),
+    ...(app.jobs ?? []).flatMap(job => jobTroubles(app, job, now)),
     ...ingressTroubles(app, now),
     ...maintenanceTroubles(app, now),
     ...failoverTroubles(app),

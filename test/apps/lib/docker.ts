@@ -59,6 +59,8 @@ export class FakeDocker extends EventEmitter {
     string,
     { Mountpoint: string; Labels: Strings | null; Options: Strings | null }
   >()
+  /** The commands that were made for running containers. One prints its words, and ends with the number among them. */
+  readonly execs: { container: string; Cmd: string[] }[] = []
   /** `NAME SIGNAL` for each signal. */
   readonly signals: string[] = []
   /** The files that every image has, by path. */
@@ -176,6 +178,7 @@ export class FakeDocker extends EventEmitter {
     const [, kind, name = '', verb = ''] = line.split('/')
     const call = `${request.method} ${verb}`.trim()
     if (kind === 'containers' && call === 'GET archive') return await this.#archive(query.get('path')!)
+    if (kind === 'exec') return this.#exec(call, this.execs[Number(name)]!.Cmd)
     if (kind === 'containers') return this.#container(call, name, query, body)
     if (kind === 'networks') return this.#network(call, name, body)
     return kind === 'volumes' ? this.#volume(call, name, body) : refusal(404, 'page not found')
@@ -231,6 +234,13 @@ export class FakeDocker extends EventEmitter {
       const HostConfig = { NetworkMode: 'default', ...request.HostConfig }
       return [200, { Id, State, Config: request, HostConfig, NetworkSettings: { Networks } }]
     }
+    if (call === 'POST exec')
+      return isRunning
+        ? [
+            201,
+            { Id: `${this.execs.push({ container: name, ...(body as unknown as { Cmd: string[] }) }) - 1}` },
+          ]
+        : refusal(409, `container ${Id} is not running`)
     if (call === 'POST start') {
       this.start(name)
       this.onStart(name)
@@ -251,6 +261,18 @@ export class FakeDocker extends EventEmitter {
     if (isRunning) this.end(name, 137)
     this.containers.delete(name)
     return [204]
+  }
+
+  /** A command with the word `hang` never ends. */
+  #exec(call: string, words: string[]): Answer {
+    const Running = words.includes('hang')
+    if (call === 'GET json')
+      return [200, { Running, ExitCode: Running ? null : Number(words.find(Number) ?? 0) }]
+    const frames = words.flatMap((word, at) => {
+      const text = Buffer.from(at === 0 ? word : ` ${word}`)
+      return [Buffer.from([1, 0, 0, 0, 0, 0, text.length >> 8, text.length & 255]), text]
+    })
+    return [200, Buffer.concat(frames)]
   }
 
   #create(name: string, request: Body): Answer {

@@ -1,8 +1,10 @@
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { containerName, instanceOf } from '#lib/apps/names.ts'
 import { call } from '../../../daemons/apps/api/host/call.ts'
+import { runHooks } from '../../../daemons/apps/units/host/hooks.ts'
 import { FakeSystemd } from '../../fleet/lib/systemd.ts'
 import { journalFile } from './appd.ts'
 import type { FakeDocker } from './docker.ts'
@@ -42,6 +44,8 @@ export class AppSystemd extends FakeSystemd {
     this.#runs.delete(name)
     const instance = instanceOf(name)
     const container = instance === undefined ? '' : containerName(instance)
+    if (/^ExecStop=\S+ pre-stop/m.test(this.files.get(name) ?? ''))
+      await runHooks('pre_stop', name, this.#root, () => {}).catch(() => {})
     if (this.#docker.containers.get(container)?.State.Status === 'running') this.#docker.stop(container)
     this.#docker.containers.delete(container)
     await super.stop(name)
@@ -93,8 +97,9 @@ export class AppSystemd extends FakeSystemd {
     signal: AbortSignal,
   ): Promise<void> {
     const appd = { name: 'this machine', socketPath: `${this.#root}/run/appd.sock`, signal }
-    const appctl = (verb: string) => call(appd, `/v1/units/${encodeURIComponent(name)}/${verb}`, {}, print)
-    await appctl('create')
+    const appctl = (verb: string) =>
+      call(appd, `/v1/units/${encodeURIComponent(name)}/${verb}`, { token: randomUUID() }, print)
+    await appctl(/^ExecStartPre=\S+ (\S+)/m.exec(this.files.get(name) ?? '')?.[1] ?? 'create')
     signal.throwIfAborted()
     this.#docker.start(container)
     const { request, State } = this.#docker.containers.get(container)!
@@ -106,9 +111,11 @@ export class AppSystemd extends FakeSystemd {
       print(`cannot start with ${variables.join(' ')}`)
       this.#docker.end(container, 1)
       if (isJob) throw new Error('the job has failed')
-    } else if (isJob) return void this.#docker.containers.delete(container)
+    } else if (isJob && has('HANG')) await once(signal, 'abort')
+    else if (isJob) return void this.#docker.containers.delete(container)
     else if (has('ONCE')) this.#docker.end(container, 0)
     else if (State.Health !== undefined && !has('HANG')) this.#docker.setHealth(container, 'healthy')
+    await runHooks('post_start', name, this.#root, bytes => print(`${Buffer.from(bytes)}`.trimEnd()))
     await appctl('ready')
   }
 }

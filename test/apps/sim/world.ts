@@ -2,6 +2,7 @@ import type { MachineReport } from '#lib/apps/reports.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { keyOf } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
 import { Leader } from '../../../daemons/apps/leader/leader.ts'
 import { openAbsences } from '../../../daemons/apps/restart/absences.ts'
 import { PlannedRestart } from '../../../daemons/apps/restart/restart.ts'
@@ -32,6 +33,18 @@ export interface Watcher {
   acts(host: Host, act: string): void
   makes(host: Host, key: string): void
   deletes(host: Host, key: string): void
+  /** Replaces the model of systemd. */
+  systemdOf?(machineId: string): AppSystemd
+  /** Returns a further part of an `appd` that starts. */
+  partOf?(host: Host, parts: AppdParts): { run(signal: AbortSignal): Promise<void> }
+}
+
+export interface AppdParts {
+  keys: KeyStore
+  store: AppStore
+  fleet: NodeFleet
+  leader: Leader
+  signal: AbortSignal
 }
 
 const WORK_MS_MAX = 2_000
@@ -70,7 +83,9 @@ export class World {
     this.#watcher = watcher
     for (let n = 1; n <= count; n++) {
       const id = `m${n}`
-      const systemd = new AppSystemd(this.fleet.clock, this.#random.stream(id), watcher.witnessOf(id))
+      const systemd =
+        watcher.systemdOf?.(id) ??
+        new AppSystemd(this.fleet.clock, this.#random.stream(id), watcher.witnessOf(id))
       systemd.onReport = () => this.#tell()
       this.#news.containers.set(id, systemd.reports)
       const machine = this.fleet.add(id, { systemd })
@@ -109,8 +124,16 @@ export class World {
       proxy,
     })
     host.appd = { ending, link, fleet, restart }
-    for (const part of [store, absences, restart, new Leader({ ...parts, store, fleet, siteOf, machineId })])
-      part.run(ending.signal).catch((error: unknown) => {
+    const leader = new Leader({ ...parts, store, fleet, siteOf, machineId })
+    const more = this.#watcher.partOf?.(host, {
+      keys: client.keys,
+      store,
+      fleet,
+      leader,
+      signal: ending.signal,
+    })
+    for (const part of [store, absences, restart, leader, more])
+      part?.run(ending.signal).catch((error: unknown) => {
         this.failure ??= error
       })
   }

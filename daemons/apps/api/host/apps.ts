@@ -1,18 +1,15 @@
 // The routes for fleetctl: #lib/apps/shapes.ts lists them.
 
-import { json } from 'node:stream/consumers'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { publishedOf } from '#lib/apps/access/published.ts'
 import type { Firewalls } from '#lib/apps/access/reach.ts'
 import type { Head } from '#lib/apps/head.ts'
 import { FACTS_MS_MAX } from '#lib/apps/machines.ts'
-import { lastMounts } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
-import { machinesNamed } from '#lib/apps/plan/home.ts'
 import { contentsOf, planRollback } from '#lib/apps/plan/rollback.ts'
 import { headForAgain, headForUndeploy } from '#lib/apps/rollout/begin.ts'
-import { type AppState, type FleetView, stateOf, unitsByService, versionOf } from '#lib/apps/rollout/view.ts'
+import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import {
   type AgainBody,
   type AppBody,
@@ -22,7 +19,6 @@ import {
 } from '#lib/apps/shapes.ts'
 import { type LastLine, statusOf } from '#lib/apps/status/status.ts'
 import { OWN_ARCH } from '#lib/architecture.ts'
-import { UserError } from '#lib/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import { readPolicy } from '#lib/firewall/host/policy.ts'
 import type { AppData } from '../../data/host/data.ts'
@@ -31,19 +27,19 @@ import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
 import type { Mesh } from '../../units/host/mesh.ts'
-import type { Backups, Dns, Failover } from '../../world.ts'
+import type { Backups, Dns, Failover, Jobs } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { dryRun } from '../dry-run.ts'
 import { readRedeploy, redeploy } from '../redeploy.ts'
 import { Refusal } from '../refusal.ts'
-import { open } from './call.ts'
+import { exportData, upload } from './archives.ts'
 import type { Exchange } from './exchange.ts'
 import type { FirewallWatch } from './firewalls.ts'
 import { fixesWarning, readReport } from './fixes.ts'
 import { pullFor, pullRoute } from './foreign.ts'
 import { holdersOf } from './holders.ts'
 import type { Courier } from './images.ts'
-import { machineVersions, unlockedMachines } from './machine.ts'
+import { factsOfMachines, machineVersions, unlockedMachines } from './machine.ts'
 import { proxiesOf } from './proxies.ts'
 import type { Route } from './server.ts'
 import type { Sites } from './sites.ts'
@@ -72,6 +68,7 @@ export interface Parts {
   backups?: Backups
   failover?: Failover
   dns?: Dns
+  jobs?: Jobs
   firewalls?: FirewallWatch
   keys?: Pick<KeyStore, 'get'>
 }
@@ -129,7 +126,9 @@ export function appRoutes(parts: Parts): Route[] {
       const deletesData = exchange.query.get('data') === 'delete'
       exchange.send(await change(parts, name, (app, view) => headForUndeploy(app, deletesData, view)))
     }),
-    route('GET', '/v1/apps/*/export', (exchange, name) => exportData(parts, name, exchange)),
+    route('GET', '/v1/apps/*/export', async (exchange, name) =>
+      exportData(parts, await existing(parts, name), exchange),
+    ),
     route('GET', '/v1/site/ingress', async exchange => exchange.send(await ingress.state())),
     route('GET', '/v1/site/*/ledger', async (exchange, name) =>
       exchange.send({ hasData: await parts.data.hasData(name) }),
@@ -158,6 +157,7 @@ function planningOf(parts: Parts) {
     dns: parts.dns,
     warning: async () =>
       parts.keys && fixesWarning(await readReport(parts.keys), () => machineVersions(parts)),
+    machines: () => factsOfMachines(parts),
     unlocked: () => unlockedMachines(parts),
     unreachable: async () => (await parts.mesh?.unreachable()) ?? [],
   })
@@ -195,14 +195,14 @@ async function rollBackAsPlanned(parts: Parts, name: string, request: RollbackBo
 }
 
 function describe(
-  { ingress, firewalls, failover }: Parts,
+  { ingress, firewalls, failover, jobs }: Parts,
   app: AppState,
   view: FleetView,
   lastLine?: LastLine,
 ): AppBody {
   const state = failover?.describe(app, view)
   return {
-    ...statusOf(app, view, lastLine, ingress.view(), firewalls?.view()),
+    ...statusOf(app, view, lastLine, ingress.view(), firewalls?.view(), jobs?.view()),
     ...(state && { failover: state }),
   }
 }
@@ -237,6 +237,7 @@ export async function allApps(store: AppStore): Promise<AppState[]> {
 export async function listing(parts: Parts): Promise<AppsBody> {
   const { store, fleet } = parts
   await firewallsFor(parts, await allApps(store), FIREWALLS_AGE_MS_MAX)
+  await parts.jobs?.readyFor(await allApps(store))
   const [view, apps] = [await fleet.look(), await allApps(store)]
   const [backups, dns] = [parts.backups?.describe(apps), parts.dns?.describe(view)]
   return {
@@ -252,6 +253,7 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
   const { store, fleet, sites, ingress } = parts
   const [app, after] = [await existing(parts, name), query.get('after')]
   await firewallsFor(parts, [app], after === null ? 0 : FIREWALLS_AGE_MS_MAX)
+  await parts.jobs?.readyFor([app])
   const view = await fleet.look()
   const asked = new Map<string, Promise<string[]>>()
   const status = describe(parts, app, view)
@@ -276,14 +278,14 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
     const [now, seen] = [store.apps()?.get(name), fleet.view()]
     if (now === undefined || seen === undefined || describe(parts, now, seen).tag !== after) changed.resolve()
   }
-  const subscriptions = [store.onChange(look), fleet.onChange(look), ingress.onChange(look)]
+  const subscriptions = [store, fleet, ingress, parts.jobs].map(source => source?.onChange(look))
   const timer = setTimeout(changed.resolve, status.phase === 'preparing' ? PREPARING_WAIT_MS : WAIT_MS_MAX)
   signal.addEventListener('abort', () => changed.resolve())
   // The head may have changed while fleet was asked.
   if (store.apps() !== undefined) look()
   await changed.promise
   clearTimeout(timer)
-  for (const end of subscriptions) end()
+  for (const end of subscriptions) end?.()
   return describe(parts, await existing(parts, name), await fleet.look())
 }
 
@@ -301,52 +303,4 @@ export async function change(
       if (!(error instanceof HeadChanged) || tries >= TRIES_MAX) throw error
     }
   }
-}
-
-async function exportData(parts: Parts, name: string, exchange: Exchange): Promise<void> {
-  const [app, view] = [await existing(parts, name), await parts.fleet.look()]
-  const { home, made } = app.head
-  if (home === undefined || made.length === 0) {
-    const others = [...new Set(lastMounts(app).map(({ key }) => key))].join(', ')
-    if (others === '') throw new UserError(`${name} has no data`)
-    throw new UserError(
-      `${name} writes only to ${others}, which no export includes`,
-      `copy the files from ${home?.name ?? 'its machines'}`,
-    )
-  }
-  if (!view.machines.has(home.id))
-    throw new UserError(`${home.name} has the data of ${name}, and is unreachable`)
-  const isLive = exchange.query.get('live') === '1'
-  const isDown = (unit: string): boolean =>
-    stateOf(view, unit) === 'failed' ||
-    (stateOf(view, unit) === 'stopped' &&
-      (view.states.get(unit) ?? []).every(({ systemdActiveState = '' }) =>
-        ['inactive', 'failed'].includes(systemdActiveState),
-      ))
-  const writers = [...unitsByService(view, name).values()]
-    .flat()
-    .filter(unit => versionOf(app, unit)?.data.length !== 0 && !isDown(unit.name))
-    .map(unit => unit.name)
-  if (writers.length > 0 && !isLive)
-    throw new UserError(
-      `services with data run, so their files may not fit together`,
-      `run fleetctl stop ${name} first, or add --live`,
-    )
-  await exchange.archive(
-    home.id === parts.machineId
-      ? await parts.data.exportData(name, made)
-      : await open(parts.sites.peer(home.id), 'GET', `/v1/apps/${name}/export?live=1`),
-  )
-}
-
-async function upload({ machineId, fleet, data, sites }: Parts, exchange: Exchange): Promise<void> {
-  const word = exchange.query.get('machine')
-  const found = word === null ? [{ id: machineId }] : machinesNamed(await fleet.look(), word)
-  if (found.length !== 1) throw new UserError('no single machine of that name is up')
-  const { id } = found[0]!
-  exchange.send(
-    id === machineId
-      ? { machineId, upload: await data.saveUpload(exchange.bytes()) }
-      : await json(await open(sites.peer(id), 'POST', '/v1/uploads', exchange.bytes())),
-  )
 }

@@ -11,7 +11,7 @@ import { containersMemoryLeft } from '#lib/host/containers-slice.ts'
 import { thisMachine } from '#lib/host/machine-id.ts'
 import { loadConf } from '#lib/update-conf/host/file.ts'
 import { readConf } from '#lib/update-conf/read.ts'
-import { holdersIn, LOCK_FOLDER, STATUS_FILE } from '../../../locksmith/client.ts'
+import { holdersIn, LOCK_FOLDER, nextWindow, STATUS_FILE } from '../../../locksmith/client.ts'
 import type { LogJournal } from '../../logs/journal.ts'
 import { type FleetView, SiteAway } from '../../world.ts'
 import { Refusal } from '../refusal.ts'
@@ -66,7 +66,11 @@ export function machineRoutes(parts: MachineParts): Route[] {
       method: 'GET',
       path: '/v1/machines/*',
       answer: async (exchange, id) =>
-        exchange.send(isOwn(id!) ? await readFacts(parts.root) : await askFacts(await peerOf(id!))),
+        exchange.send(
+          isOwn(id!)
+            ? { ...(await readFacts(parts.root)), knowsJobs: true }
+            : await askFacts(await peerOf(id!)),
+        ),
     },
     {
       method: 'GET',
@@ -134,6 +138,18 @@ export async function readVersion(root: string): Promise<string> {
   return /^VERSION_ID="?([^"\n]+)/m.exec(text)?.[1] ?? ''
 }
 
+/** `factsOfMachines` returns the facts of each machine that answers, by its name. */
+export async function factsOfMachines({
+  fleet,
+  sites,
+}: Pick<MachineParts, 'fleet' | 'sites'>): Promise<Map<string, MachineFacts>> {
+  const { machines } = await fleet.look()
+  const answers = await Promise.allSettled(
+    machines.values().map(async ({ id, name }) => [name, await askFacts(sites.peer(id))] as const),
+  )
+  return new Map(answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : [])))
+}
+
 /** `askFacts` asks another machine. @throws SiteAway, Refusal */
 export async function askFacts(peer: Peer): Promise<MachineFacts> {
   const signal = AbortSignal.timeout(FACTS_MS_MAX)
@@ -170,26 +186,25 @@ export async function readFacts(root: string): Promise<MachineFacts> {
     readFile(root + path, 'utf8')
       .then(parse)
       .catch(() => undefined)
-  const [version, memory, disk, update, fellBack, rebootStrategy, restart, failing, stateFault] =
-    await Promise.all([
-      readVersion(root),
-      readMemory(root),
-      fullestDisk(root),
-      read(UPDATE_STATUS, text => {
-        const { operation = 'IDLE', newVersion = '', progress = 0, reason = '', hasFailed } = JSON.parse(text)
-        const texts = { operation: `${operation}`, newVersion: `${newVersion}`, reason: `${reason}` }
-        return { ...texts, progress: Number(progress) || 0, hasFailed: hasFailed === true }
-      }),
-      read('/var/lib/update_engine/outcome.json', text => {
-        const { outcome, version, reason = '', willRetry } = JSON.parse(text)
-        const more = willRetry === true ? { willRetry } : {}
-        return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}`, ...more } : undefined
-      }),
-      strategyOf(root).catch(() => undefined),
-      read(STATUS_FILE, text => text.trim()),
-      read(UPDATE_STATUS, text => 1000 * Number(JSON.parse(text).failingSince)),
-      stateFaultOf(root),
-    ])
+  const [version, memory, disk, update, fellBack, reboots, restart, failing, stateFault] = await Promise.all([
+    readVersion(root),
+    readMemory(root),
+    fullestDisk(root),
+    read(UPDATE_STATUS, text => {
+      const { operation = 'IDLE', newVersion = '', progress = 0, reason = '', hasFailed } = JSON.parse(text)
+      const texts = { operation: `${operation}`, newVersion: `${newVersion}`, reason: `${reason}` }
+      return { ...texts, progress: Number(progress) || 0, hasFailed: hasFailed === true }
+    }),
+    read('/var/lib/update_engine/outcome.json', text => {
+      const { outcome, version, reason = '', willRetry } = JSON.parse(text)
+      const more = willRetry === true ? { willRetry } : {}
+      return outcome === 'fell-back' ? { version: `${version}`, reason: `${reason}`, ...more } : undefined
+    }),
+    rebootsOf(root).catch(() => undefined),
+    read(STATUS_FILE, text => text.trim()),
+    read(UPDATE_STATUS, text => 1000 * Number(JSON.parse(text).failingSince)),
+    stateFaultOf(root),
+  ])
   const load = await loadOf(root).catch(() => undefined)
   return {
     ...(version && { version }),
@@ -198,7 +213,7 @@ export async function readFacts(root: string): Promise<MachineFacts> {
     ...(disk && { disk }),
     ...(update && { update }),
     ...(fellBack && { fellBack }),
-    ...(rebootStrategy && { rebootStrategy }),
+    ...reboots,
     ...(restart && { restart }),
     ...(failing && { updatesFailSince: failing }),
     ...(stateFault && { stateFault }),
@@ -223,12 +238,19 @@ async function stateFaultOf(root: string): Promise<MachineFacts['stateFault']> {
   }
 }
 
-async function strategyOf(root: string): Promise<string | undefined> {
+async function rebootsOf(
+  root: string,
+): Promise<Pick<MachineFacts, 'rebootStrategy' | 'rebootWindow'> | undefined> {
   const files = (await Promise.all(UPDATE_CONFS.map(path => loadConf(root + path)))).filter(
     one => one !== undefined,
   )
   if (files.length === 0) return undefined
-  return readConf(files).entries.get('REBOOT_STRATEGY')?.value.trim().toLowerCase() || 'reboot'
+  const env = Object.fromEntries([...readConf(files).entries].map(([key, { value }]) => [key, value]))
+  const rebootWindow = nextWindow(env, new Date())
+  return {
+    rebootStrategy: env.REBOOT_STRATEGY?.trim().toLowerCase() || 'reboot',
+    ...(rebootWindow && { rebootWindow }),
+  }
 }
 
 /** Memory that containers may not take counts as used, or a machine would not look full when they run out. */

@@ -1,5 +1,6 @@
 // `fleetctl run`: docs/protocols/apps.md, "API".
 
+import { requireManual } from '#lib/apps/jobs/orders.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import { runningOf } from '#lib/apps/plan/plan.ts'
 import type { Service } from '#lib/apps/revision.ts'
@@ -30,6 +31,7 @@ export function oneOffRoutes({ machineId, store, fleet, sites, units }: Parts): 
     const service = runningOf(app)?.services.find(one => one.name === order.service)
     if (app === undefined || service === undefined || app.head.phase === 'removing')
       throw new Refusal(404, 'the running revision has no such service', 'see fleetctl apps')
+    requireManual(runningOf(app)?.jobs?.find(job => job.name === service.name))
     // What it wrote would be left behind.
     if (app.head.transfer !== undefined)
       throw new Refusal(409, `the data of ${name} is being replaced or moved`, 'wait until that is done')

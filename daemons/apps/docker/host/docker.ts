@@ -1,5 +1,6 @@
 import { reasonOf } from '#lib/apps/images/image.ts'
 import { DOCKER_HUB, parseReference, registryOf } from '#lib/apps/images/reference.ts'
+import type { Hook } from '#lib/apps/revision.ts'
 import type { LoginBody } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
@@ -88,6 +89,19 @@ export class Docker {
         this.#ask('DELETE', `/containers/${encodeURIComponent(name)}?force=1${anonymous ? '&v=1' : ''}`),
       ),
     )
+  }
+
+  /** Returns the ID of a command in a container that runs, which has yet to be started. */
+  async createExec(container: string, hook: Hook): Promise<string> {
+    const body = { ...hook, AttachStdout: true, AttachStderr: true }
+    return (
+      await this.#ask<{ Id: string }>('POST', `/containers/${encodeURIComponent(container)}/exec`, body)
+    ).Id
+  }
+
+  /** `ExitCode` is null until the command has ended. */
+  inspectExec(id: string): Promise<{ Running: boolean; ExitCode: number | null }> {
+    return this.#ask('GET', `/exec/${encodeURIComponent(id)}/json`)
   }
 
   /** Returns a tar of a container's path, or undefined if it has none. The container need not run. */

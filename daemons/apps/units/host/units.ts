@@ -264,7 +264,7 @@ export class Units {
    * `#clear` removes this instance's old container. A machine that was cut off may start a new version while the old
    * one still stops, and two versions of a stop-first service must never run together, so those go too.
    */
-  async #clear(instance: Instance, { stopsFirst }: Service): Promise<void> {
+  async #clear(instance: Instance, { stopsFirst, kind }: Service): Promise<void> {
     const { docker } = this.#options
     for (const { Id, Names, State } of await docker.listContainers(`${APP_LABEL}=${instance.app}`)) {
       const other = instanceNamed(Names)
@@ -275,7 +275,7 @@ export class Units {
           : State === 'exited' || stopsFirst !== ''
       if (!isInTheWay) continue
       await docker.stopContainer(Id)
-      await docker.removeContainer(Id)
+      await docker.removeContainer(Id, { anonymous: kind === 'job' })
     }
   }
 

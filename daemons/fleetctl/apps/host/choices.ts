@@ -70,6 +70,23 @@ export function requireKnownRoutes({ compose }: Project, plan: PlanBody & KnownC
     )
 }
 
+/** `requireKnownJobs` stops a deploy whose jobs or hooks the `appd` that has planned it would ignore, or advise to remove. */
+export function requireKnownJobs({ compose }: Project, plan: PlanBody & KnownChoices): void {
+  const { jobs, services } = fieldsOf(compose)
+  const hasAny = Object.values(fieldsOf(services)).some(service => {
+    const { pre_start, post_start, pre_stop, deploy } = fieldsOf(service)
+    const { replicas, labels } = fieldsOf(deploy)
+    return (
+      (pre_start ?? post_start ?? pre_stop) !== undefined ||
+      (replicas === 0 && 'swarm.cronjob.enable' in fieldsOf(labels))
+    )
+  })
+  if (!plan.knowsJobs && (hasAny || Object.keys(fieldsOf(jobs)).length > 0))
+    throw new Failure(
+      'jobs and hooks need a newer release on the machines; update them first. Nothing was changed',
+    )
+}
+
 /** `word` names one file, or several with commas between them. */
 async function readCertificateFiles(host: string, word: string): Promise<string> {
   try {

@@ -12,6 +12,7 @@ import { changeLines } from '../revisions.ts'
 import { linesText } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
 import { changesOf } from './follow.ts'
+import { jobOf, jobPlan, switchJobs } from './jobs.ts'
 import { existing, serviceOf } from './named.ts'
 
 type Verb = 'start' | 'stop' | 'restart'
@@ -23,8 +24,13 @@ export function control(verb: Verb): (context: Context, appd: Appd) => Promise<n
   return async (context, appd) => {
     const [name, ...words] = context.words
     const app = await existing(appd, name!, 'app or unit')
-    const named = words.map(word => serviceOf(app, word))
-    if (app.phase !== 'running' && app.phase !== 'failed')
+    const isJob = (word: string): boolean => verb !== 'restart' && jobOf(app, word) !== undefined
+    const named = words.filter(word => !isJob(word)).map(word => serviceOf(app, word))
+    const jobs = (app.jobs ?? []).filter(
+      ({ name }) => isJob(name) && (words.length === 0 || words.includes(name)),
+    )
+    // A job that does harm can be stopped during a roll-out too.
+    if (app.phase !== 'running' && app.phase !== 'failed' && (words.length === 0 || named.length > 0))
       throw new Failure(
         `${app.name} is ${app.phase}; ${app.phase === 'removed' ? 'deploy it' : 'wait until that is done'}`,
       )
@@ -32,15 +38,20 @@ export function control(verb: Verb): (context: Context, appd: Appd) => Promise<n
     if (job !== undefined)
       throw new Failure(`${job.name} is a job; fleetctl run ${app.name} ${job.name} runs it`)
     // Work that is done is repeated only by its name.
-    const services = named.length > 0 ? named : app.services.filter(one => one.kind !== 'job' && !one.isDone)
+    const services = words.length > 0 ? named : app.services.filter(one => one.kind !== 'job' && !one.isDone)
     const ordered = inOrder(app.services).filter(service => services.includes(service))
     if (verb === 'stop') ordered.reverse()
-    const plan = ordered.flatMap(service => planOf(verb, service))
+    const plan = [
+      ...ordered.flatMap(service => planOf(verb, service)),
+      ...(verb === 'restart' ? [] : jobs.flatMap(job => jobPlan(verb, job))),
+    ]
     const lines = plan.length > 0 ? [`${app.name}:`, ...changeLines(plan)] : []
     if (lines.length === 0 && context.flags.on('dry-run')) lines.push(`${app.name}: nothing to do`)
     if (!(await mayProceed(context, lines, plan.length > 0 ? QUESTIONS[verb] : undefined))) return 0
     // The commands for units must not ask again.
     const agreed = { ...context, io: { ...context.io, ask: undefined } }
+    // A run must not meet its services half stopped, or half started.
+    if (verb === 'stop') await switchJobs(verb, app, jobs, context, appd)
     for (const service of ordered) {
       const status =
         service.isDone && verb !== 'stop'
@@ -48,7 +59,9 @@ export function control(verb: Verb): (context: Context, appd: Appd) => Promise<n
           : await apply(verb, service, agreed)
       if (status !== 0) return status
     }
-    if (services.length === 0) context.io.out(linesText([`${app.name} has no service that keeps running`]))
+    if (verb === 'start') await switchJobs(verb, app, jobs, context, appd)
+    if (services.length + jobs.length === 0)
+      context.io.out(linesText([`${app.name} has no service that keeps running`]))
     return 0
   }
 }

@@ -6,6 +6,7 @@ import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 import { remoteWords, sshLine } from '../../ssh.ts'
 import { type Appd, appPath } from './appd.ts'
+import { jobOf, runJob } from './jobs.ts'
 import { existing, operands, serviceOf } from './named.ts'
 
 export interface Container {
@@ -51,7 +52,11 @@ export async function runOnce(context: Context, appd: Appd): Promise<number> {
     return `${pair}=${io.env[pair]}`
   })
   const app = await existing(appd, name!)
-  const service = serviceOf(app, word!).name
+  const job = jobOf(app, word!)
+  // With a command or a change of its own, it is not a run of the job, but a container like the job's.
+  const isChanged = command.length + variables.length > 0 || flags.text('user') !== ''
+  if (job !== undefined && !isChanged) return await runJob(app, job, context, appd)
+  const service = (job ?? serviceOf(app, word!)).name
   const order: RunBody = {
     service,
     command,

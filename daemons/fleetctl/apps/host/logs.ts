@@ -1,12 +1,15 @@
 // `fleetctl logs`: docs/apps-logs.md.
 
 import { once } from 'node:events'
+import type { Run } from '#lib/apps/jobs/record.ts'
+import { RUN_BEGINS } from '#lib/apps/jobs/shapes.ts'
 import type { LogMachinesBody } from '#lib/apps/logs/shapes.ts'
+import { instanceOf } from '#lib/apps/names.ts'
 import type { AppBody } from '#lib/apps/shapes.ts'
 import { nearest } from '#lib/text/nearest.ts'
 import type { Context } from '../../command.ts'
 import { Failure, type Io } from '../../io.ts'
-import { LineFormat, type ShownLine } from '../logs/format.ts'
+import { LineFormat, type ShownLine, type Style } from '../logs/format.ts'
 import { byTime } from '../logs/merge.ts'
 import { type Selection, selectionOf } from '../logs/selection.ts'
 import { linesText } from '../text.ts'
@@ -15,6 +18,9 @@ import { changesOf } from './follow.ts'
 import { type MachineLogParts, MachineLogs } from './log-machine.ts'
 import { type Placed, placedOf, UnitJournals } from './log-units.ts'
 
+/** A run's last lines reach the journal about when its end reaches etcd. */
+const LAST_LINES_MS = 1_000
+
 /** `printLogs` prints the lines of an app, or of one service, which may be one that only the journals still know. */
 export async function printLogs(
   app: AppBody,
@@ -22,7 +28,14 @@ export async function printLogs(
   context: Context,
   appd: Appd,
 ): Promise<number> {
-  const logs = new AppLogs(app, selectionOf(context.flags, service, Date.now()), context, appd)
+  const { flags, io } = context
+  const style = flags.on('json') ? 'json' : flags.on('timestamps') ? 'timestamps' : 'plain'
+  const logs = new AppLogs(
+    app,
+    selectionOf(flags, service, Date.now()),
+    { io, style, isFollowing: flags.on('follow') },
+    appd,
+  )
   try {
     const isWhole = await logs.printEarlier()
     if (!context.flags.on('follow')) return isWhole ? 0 : 1
@@ -32,6 +45,35 @@ export async function printLogs(
   } finally {
     logs.close()
   }
+}
+
+/** `followLines` prints the bare lines of one run of a job, until the function that it returns is called. */
+export async function followLines(
+  app: AppBody,
+  run: Run,
+  { io }: Context,
+  appd: Appd,
+): Promise<() => Promise<void>> {
+  const selection = {
+    service: instanceOf(run.unit!)!.service,
+    since: (run.startedAt ?? run.launchedAt!) * 1000,
+  }
+  const logs = new AppLogs(app, selection, { io, style: 'bare', isFollowing: true, unit: run.unit! }, appd)
+  const tell = (error: Error): void =>
+    io.err(linesText([`the lines of the run are missing: ${error.message}`]))
+  await logs.printEarlier().then(() => logs.followKnown(), tell)
+  return async () => {
+    await io.sleep(LAST_LINES_MS)
+    logs.close()
+  }
+}
+
+interface Output {
+  io: Io
+  style: Style
+  isFollowing: boolean
+  /** Only its lines are printed. */
+  unit?: string
 }
 
 /** `AppLogs` is one run of the command. */
@@ -45,6 +87,7 @@ class AppLogs {
   readonly #machines = new Map<string, MachineLogs>()
   readonly #closing = new AbortController()
   readonly #told = new Set<string>()
+  readonly #unit: string | undefined
   #app: AppBody
   /** Selects the lines of a machine that comes later: all since the command began. */
   #later: Selection
@@ -52,20 +95,21 @@ class AppLogs {
   #areAllOld = false
   #draining: Promise<unknown> | undefined
 
-  constructor(app: AppBody, selection: Selection, { flags, io }: Context, appd: Appd) {
+  constructor(app: AppBody, selection: Selection, { io, style, isFollowing, unit }: Output, appd: Appd) {
     this.#app = app
+    this.#unit = unit
     this.#selection = selection
     this.#later = selection
     this.#appd = appd
     this.#io = io
-    this.#format = new LineFormat(flags.on('json') ? 'json' : flags.on('timestamps') ? 'timestamps' : 'plain')
+    this.#format = new LineFormat(style)
     this.#format.learn(app)
     this.#units = new UnitJournals(appd, io, line => void this.#print(line))
     this.#parts = {
       appd,
       io,
       app: app.name,
-      isFollowing: flags.on('follow'),
+      isFollowing,
       signal: this.#closing.signal,
       print: line => this.#print(line),
       onOld: () => this.#units.follow(this.#oldUnits()),
@@ -87,16 +131,24 @@ class AppLogs {
     for (const [at, { name }] of machines.entries())
       for (const unit of begins[at]!.flatMap(({ units }) => units)) this.#format.expect(unit, name)
     const [{ name: app }, { service }] = [this.#app, this.#selection]
-    if (placedOf(this.#app, service).length === 0 && begins.flat().every(({ units }) => units.length === 0))
-      this.#tellOnce(`${service ?? app} has no instance on any machine; see fleetctl apps ${app}`)
+    const lack = this.#app.jobs?.some(({ name }) => name === service) ? 'no lines' : 'no instance'
+    const hasNone =
+      placedOf(this.#app, service).length === 0 && begins.flat().every(({ units }) => units.length === 0)
+    if (hasNone && this.#unit === undefined)
+      this.#tellOnce(`${service ?? app} has ${lack} on any machine; see fleetctl apps ${app}`)
     const areOldWhole = await this.#printOld()
     for await (const line of byTime(machines.flatMap(machine => machine.earlier()))) await this.#print(line)
     return areHere && areOldWhole && !machines.some(machine => machine.hasFailed)
   }
 
+  /** Begins to print the new lines of the machines that `printEarlier` has found. */
+  followKnown(): void {
+    for (const machine of this.#machines.values()) machine.follow()
+  }
+
   /** Prints new lines until the app is removed. */
   async follow(): Promise<void> {
-    for (const machine of this.#machines.values()) machine.follow()
+    this.followKnown()
     // A machine that comes back without an instance changes nothing in the app.
     for await (const app of changesOf(this.#appd, this.#app, this.#io, () => this.#followListed())) {
       if (app === undefined || app.phase === 'removed') return
@@ -145,7 +197,8 @@ class AppLogs {
 
   #checkService(logged: readonly string[]): void {
     const { service } = this.#selection
-    const known = [...new Set([...this.#app.services.map(({ name }) => name), ...logged])].sort()
+    const { services, jobs = [] } = this.#app
+    const known = [...new Set([...[...services, ...jobs].map(({ name }) => name), ...logged])].sort()
     if (service === undefined || known.includes(service)) return
     const near = nearest(service, known)
     const hint = near === undefined ? `it has: ${known.join(', ') || 'none'}` : `did you mean ${near}?`
@@ -182,6 +235,7 @@ class AppLogs {
   }
 
   async #print(line: ShownLine): Promise<void> {
+    if (this.#unit !== undefined && (line.unit !== this.#unit || line.text.startsWith(RUN_BEGINS))) return
     this.#io.out(this.#format.textOf(line))
     if (!process.stdout.writableNeedDrain) return
     // Node would keep in memory all that a pipe has not taken yet.

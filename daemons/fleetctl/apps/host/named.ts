@@ -35,7 +35,9 @@ export async function existing(appd: Appd, name: string, what = 'app'): Promise<
 export function serviceOf(app: AppBody, name: string): ServiceBody {
   const service = app.services.find(one => one.name === name)
   if (service !== undefined) return service
-  const names = app.services.map(one => one.name)
+  if (app.jobs?.some(job => job.name === name))
+    throw new Failure(`${name} is a job; fleetctl run ${app.name} ${name} runs it`)
+  const names = [...app.services, ...(app.jobs ?? [])].map(one => one.name)
   const meant = nearest(name, names)
   const hint = meant === undefined ? `it has: ${names.join(', ') || 'none'}` : `did you mean ${meant}?`
   throw new Failure(`${app.name} has no service ${JSON.stringify(name)}; ${hint}`)

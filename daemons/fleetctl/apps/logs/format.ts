@@ -1,7 +1,7 @@
 // How `fleetctl logs` prints a line.
 
 import { PROXY_UNIT } from '#lib/apps/logs/shapes.ts'
-import { instanceOf } from '#lib/apps/names.ts'
+import { FIRST_RUN_INDEX, instanceOf } from '#lib/apps/names.ts'
 import type { AppBody } from '#lib/apps/shapes.ts'
 import { jsonText, linesText } from '../text.ts'
 
@@ -15,7 +15,7 @@ export interface ShownLine {
   dropped?: number
 }
 
-export type Style = 'plain' | 'timestamps' | 'json'
+export type Style = 'plain' | 'timestamps' | 'json' | 'bare'
 
 /** `LineFormat` learns which instances show, so that each label is as short as it can be and still tells them apart. */
 export class LineFormat {
@@ -56,7 +56,8 @@ export class LineFormat {
     this.expect(unit, machine)
     this.#width ??= this.#widest()
     const stamp = this.#style === 'timestamps' ? `${time === undefined ? '-' : dateOf(time)} ` : ''
-    const start = `${this.#labelOf(unit, machine).padEnd(this.#width)} | ${stamp}`
+    const start =
+      this.#style === 'bare' ? '' : `${this.#labelOf(unit, machine).padEnd(this.#width)} | ${stamp}`
     const said =
       dropped === undefined ? text : `(${dropped} lines came too fast, and journald has dropped them)`
     return linesText(said.split('\n').map(part => start + part))
@@ -77,6 +78,8 @@ export class LineFormat {
     // A service that is gone has no kind any more. If its unit was on several machines, it may have been global.
     const isGlobal = this.#isGlobal.get(service) ?? this.#machines.get(unit)!.size > 1
     const revision = this.#revisions.get(service)!.size > 1 ? ` r${since}` : ''
+    // The units of a job's runs take turns, so their numbers say nothing.
+    if (index >= FIRST_RUN_INDEX) return service + revision
     return `${service}.${isGlobal ? machine : index}${revision}`
   }
 }

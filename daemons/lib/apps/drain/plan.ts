@@ -1,6 +1,6 @@
 // The plan of a drain for the instances on a machine, and the wait for its end.
 
-import { isDrained } from '../../fleet/drain.ts'
+import { isDrained, isRestarting } from '../../fleet/drain.ts'
 import type { Revision, Service } from '../revision.ts'
 import { ENDINGS_MAX } from '../rollout/failure.ts'
 import { spareOf } from '../rollout/healing.ts'
@@ -11,6 +11,7 @@ import {
   type FleetView,
   isHealthy,
   namesOf,
+  runUnits,
   stateOf,
   unitsByService,
 } from '../rollout/view.ts'
@@ -94,8 +95,17 @@ export class DrainWatch {
       return [
         ...(rollout ? [`the roll-out of ${app.name}`] : workNeeding(this.#machineId, [app], view)),
         ...moving.map(({ name }) => `${app.name}.${name}`),
+        ...this.#runs(app, view),
       ]
     })
+  }
+
+  /** A run is not moved, since it would begin again. One on another machine would lose its database with the home. */
+  #runs({ name, head }: AppState, view: FleetView): string[] {
+    const machine = view.machines.get(this.#machineId)
+    const losesHome = head.home?.id === this.#machineId && machine !== undefined && isRestarting(machine)
+    const runs = runUnits(view, name).filter(unit => losesHome || this.#isHere(view, unit.name))
+    return [...new Set(runs.map(({ service }) => `the run of ${name}.${service}`))]
   }
 
   #isMoving(app: AppState, good: Revision, service: Service, view: FleetView): boolean {

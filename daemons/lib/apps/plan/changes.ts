@@ -2,7 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Firewalls } from '../access/reach.ts'
-import type { Revision, Service } from '../revision.ts'
+import { scheduleText } from '../jobs/status.ts'
+import type { Job, Revision, Service } from '../revision.ts'
 import type { Change } from '../shapes.ts'
 import { entranceChanges } from './ingress.ts'
 
@@ -39,7 +40,11 @@ export function changesBetween(
     const { name } = service
     const was = before.get(name)
     before.delete(name)
-    const detail = was === undefined ? added(service) : changed(was, service, moved.has(name))
+    const [wasJob, job] = [old, next].map(revision => revision?.jobs?.find(one => one.name === name))
+    const detail =
+      was === undefined
+        ? added(service, job)
+        : [changed(was, service, moved.has(name), job), jobChange(wasJob, job)].filter(Boolean).join('; ')
     if (detail !== '') changes.push({ sign: was === undefined ? '+' : '~', name, detail })
   }
   for (const { name, data } of before.values())
@@ -61,25 +66,37 @@ function inOrder(services: readonly Service[]): Service[] {
   return ordered
 }
 
-function added({ image, kind, count, data }: Service): string {
+function added({ image, kind, count, data, stepOf }: Service, job: Job | undefined): string {
   const parts = [imageText(image)]
-  if (kind !== 'service') parts.push(kind === 'job' ? 'a job' : 'on every machine')
-  if (count !== 1) parts.push(`${count} instances`)
-  if (data.length > 0) parts.push(`with its data: ${listed(data)}`)
+  if (job !== undefined) parts.push(jobChange(undefined, job))
+  else if (stepOf !== undefined) parts.push(`runs before ${stepOf} starts`)
+  else if (kind !== 'service') parts.push(kind === 'job' ? 'a job' : 'on every machine')
+  if (count !== 1 && job === undefined) parts.push(`${count} instances`)
+  if (data.length > 0 && stepOf === undefined) parts.push(`with its data: ${listed(data)}`)
   return parts.join(', ')
+}
+
+function jobChange(was: Job | undefined, now: Job | undefined): string {
+  if (isDeepStrictEqual(was, now)) return ''
+  if (now === undefined) return 'no job any more'
+  if (was === undefined) return `a job: ${scheduleText(now.schedule)}`
+  return isDeepStrictEqual(was.schedule, now.schedule)
+    ? 'triggers'
+    : `schedule: ${scheduleText(now.schedule)}`
 }
 
 function imageText({ name, isSent }: Service['image']): string {
   return name === '' ? 'built here' : isSent ? `${name}, sent from here` : name
 }
 
-function changed(was: Service, now: Service, isTouched: boolean): string {
+function changed(was: Service, now: Service, isTouched: boolean, job: Job | undefined): string {
   const isNew = was.since !== now.since
   const parts = isNew ? differences(was, now) : []
   parts.push(...tagChanges(was.image, now.image, isNew))
-  if (was.count !== now.count)
+  if (was.count !== now.count && job === undefined)
     parts.push(`${now.count} ${now.count === 1 ? 'instance' : 'instances'}, not ${was.count}`)
-  if (isTouched && parts.length === 0) parts.push(now.kind === 'job' ? 'runs again' : 'is not ready')
+  if (isTouched && parts.length === 0 && job === undefined)
+    parts.push(now.kind === 'job' ? 'runs again' : 'is not ready')
   if (!isDeepStrictEqual(was.dependsOn, now.dependsOn)) parts.push('depends_on')
   if (was.monitorMs !== now.monitorMs) parts.push('deploy.update_config.monitor')
   if (was.parallelism !== now.parallelism) parts.push('deploy.update_config.parallelism')
@@ -114,7 +131,15 @@ function differences(was: Service, now: Service): string[] {
     field => KEYS[field] ?? field.replaceAll(/(?<=[a-z])[A-Z]/g, '_$&').toLowerCase(),
   )
   const all = [...parts, ...new Set(keys)]
-  return all.length > 0 ? all : ['its unit']
+  if (all.length > 0) return all
+  if (now.stepOf !== undefined) return ['runs again']
+  return [
+    stepsLine(was) !== stepsLine(now) || (stepsLine(now) && was.unit === now.unit) ? 'pre_start' : 'its unit',
+  ]
+}
+
+function stepsLine({ unit }: Service): string | undefined {
+  return /^PreStart=.*/m.exec(unit)?.[0]
 }
 
 /** `variablesOf` returns a service's environment. */
@@ -123,9 +148,9 @@ export function variablesOf({ container }: Service): Record<string, string> {
   return Object.fromEntries(pairs)
 }
 
-function fieldsOf({ container, networks }: Service): Fields {
+function fieldsOf({ container, networks, postStart, preStop }: Service): Fields {
   const { Env: _env, Labels: _labels, Image: _image, HostConfig, ...fields } = container
-  return { ...fields, ...(HostConfig as Fields), networks }
+  return { ...fields, ...(HostConfig as Fields), networks, postStart, preStop }
 }
 
 function differing(a: Fields, b: Fields): string[] {

@@ -39,6 +39,14 @@ const DIFFERENCES: readonly (readonly [string, Applies])[] = [
         service.files.some(({ entries }) => entries.some(({ mode }) => isPrivate(mode)))),
   ],
   [
+    "a step of pre_start inherits the service's user and working_dir, which Compose 5.5 documents but does not do",
+    ({ stepOf, container }, { services }) => {
+      const { User, WorkingDir } = services.find(({ name }) => name === stepOf)?.container ?? {}
+      return Boolean((User && User === container.User) || (WorkingDir && WorkingDir === container.WorkingDir))
+    },
+  ],
+  ['a pre_stop that fails does not keep the container from stopping', ({ preStop }) => preStop !== undefined],
+  [
     "a published port shows a machine's address in place of the visitor's, unless it has mode: host",
     // Those that `hidesVisitors` have a note of their own, in every plan.
     ({ name }, { ports }) =>

@@ -116,6 +116,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
     knownChoices: ['trustedProxies', 'hasAccessLog', 'tags'] as const,
     knowsFirewall: true,
     knowsFileRoutes: true,
+    knowsJobs: true,
   }
   if (revision === undefined) return { body: { ...base, changes: [], notes, refusals, seeds: [] } }
   const touched = touchedBy(app, revision, view)
@@ -232,9 +233,10 @@ function takenNames({ app }: Revision, known: AppState | undefined, view: FleetV
 }
 
 /** Only changed services count: a machine that is away for a moment must not hold up the deploy of another. */
-function unmetConstraints({ app, number, services }: Revision, { machines }: FleetView): string[] {
-  return services.flatMap(({ name, since, unit, isAtHome, count }) => {
-    if (isAtHome || since !== number || count === 0) return []
+function unmetConstraints({ app, number, services, jobs }: Revision, { machines }: FleetView): string[] {
+  return services.flatMap(({ name, since, unit, isAtHome, count, stepOf }) => {
+    const runs = count > 0 || jobs?.some(job => job.name === name)
+    if (isAtHome || since !== number || !runs || stepOf !== undefined) return []
     const { metadata } = readRequirements(unitName({ app, service: name, since, index: 1 }), parseUnit(unit))
     if (machines.values().some(machine => matchesMetadata(metadata, machine.metadata))) return []
     const pairs = [...metadata]

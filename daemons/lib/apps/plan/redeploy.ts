@@ -10,6 +10,7 @@ import type { Image, ImageFacts, Revision, Service } from '../revision.ts'
 import { busyReason, headForDeploy, headForRollback } from '../rollout/begin.ts'
 import { type AppState, type FleetView, namesOf, stateOf } from '../rollout/view.ts'
 import { own } from '../translate/field.ts'
+import { withStepsTogether } from '../translate/hooks.ts'
 import { cleanPath } from '../translate/paths.ts'
 import { Report } from '../translate/report.ts'
 import { rootReasons, rootText } from '../translate/root.ts'
@@ -151,7 +152,7 @@ export function planRedeploy(
     return withImage(service, isNamed ? renamed(service.image, name) : service.image, images[name]!, number)
   })
   const { deployed: _, ...rest } = running
-  const revision = { ...rest, number, services }
+  const revision = { ...rest, number, services: withStepsTogether(services, number) }
   const begun = headForDeploy(app, revision, view)
   // After a failure nothing is known to run, so all is looked after as in a deploy.
   const isFailed = app.head.phase === 'failed'

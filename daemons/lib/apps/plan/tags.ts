@@ -8,6 +8,7 @@ import { normalName } from '../images/reference.ts'
 import type { Project } from '../project.ts'
 import { readTagWords } from '../redeploy.ts'
 import type { Revision } from '../revision.ts'
+import { withAllContainers } from '../translate/containers.ts'
 import { isMapping, own } from '../translate/field.ts'
 import { type ProjectImage, projectImagesOf } from '../translate/images.ts'
 import { Report } from '../translate/report.ts'
@@ -59,7 +60,7 @@ export function applyTags(
 ): TaggedProject {
   checkTags(tags, { mayEnd: true })
   const report = new Report()
-  const services = { ...fieldsOf(fieldsOf(project?.compose).services) }
+  const services = { ...fieldsOf(fieldsOf(withAllContainers(project?.compose)).services) }
   const [fileNames, reminders] = [new Map<string, string>(), [] as string[]]
   const remembers = running?.services.some(({ image }) => image.fileName !== undefined)
   if (Object.keys(tags).length === 0 && !remembers) return { project, fileNames, reminders, refusals: [] }

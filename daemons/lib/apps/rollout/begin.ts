@@ -37,8 +37,20 @@ export function touchedBy(app: AppState | undefined, target: Revision, view: Fle
       (units.get(service.name) ?? []).every(({ name, exists }) => !exists || known.includes(name))
     if (old?.since !== service.since || old.count !== service.count || !isWell) touched.add(service.name)
   }
+  // As in Compose, the steps of `pre_start` do not run for a service that only gets another count.
+  const isOnlyScaled = (name: string): boolean => {
+    const [old, now] = [running.get(name), wanted.get(name)!]
+    return (
+      old?.since === now.since &&
+      old.count !== now.count &&
+      namesOf(target.app, old).every(unit => stateOf(view, unit) === 'passed')
+    )
+  }
   for (const name of touched)
-    for (const other of wanted.get(name)!.dependsOn) if (wanted.get(other)?.kind === 'job') touched.add(other)
+    for (const other of wanted.get(name)!.dependsOn) {
+      const { kind, stepOf } = wanted.get(other) ?? {}
+      if (kind === 'job' && !(stepOf === name && isOnlyScaled(name))) touched.add(other)
+    }
   for (const name of running.keys()) if (!wanted.has(name)) touched.add(name)
   return [...touched].sort()
 }

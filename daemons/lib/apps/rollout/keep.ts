@@ -5,7 +5,7 @@ import { doneWith, endedUnits } from './once.ts'
 import { isSpareMisplaced, Moves, machineOf, placesFor, relocate } from './relocate.ts'
 import { standInsOf } from './stand-in.ts'
 import { becoming, type Decision, destroying, joined, type Step } from './steps.ts'
-import { type AppState, type FleetView, namesOf, type Unit, unitsByService } from './view.ts'
+import { type AppState, type FleetView, namesOf, runUnits, type Unit, unitsByService } from './view.ts'
 
 /** `Memory` is what the leader remembers about the services that it keeps running. */
 interface Memory {
@@ -35,7 +35,8 @@ export function keep(
   const home = homeUnit(app.name)
   // Units that have `MachineOf` must be gone first.
   const hasOld =
-    unwanted.length > 0 || services.some(one => units.get(one.name)?.some(unit => unit.since !== one.since))
+    unwanted.length + runUnits(view, app.name).length > 0 ||
+    services.some(one => units.get(one.name)?.some(unit => unit.since !== one.since))
   if (good.homeMetadata === undefined && !hasOld && view.units.has(home))
     steps.push({ kind: 'destroy', unit: home })
   return joined({ steps, waiting: '' }, kept)

@@ -23,6 +23,7 @@ import {
   stateOf,
   type Unit,
   unitsByService,
+  unitsOf,
   versionOf,
 } from './view.ts'
 
@@ -43,7 +44,7 @@ export function next(app: AppState, view: FleetView, timers: Timers): Decision {
   const { head } = app
   const scene = { app, view, timers, units: unitsByService(view, app.name) }
   if (head.phase === 'removing') return remove(scene)
-  if (head.phase === 'removed') return { steps: destroying([...scene.units.values()].flat()), waiting: '' }
+  if (head.phase === 'removed') return { steps: destroying(unitsOf(view, app.name)), waiting: '' }
   const target = app.revisions.get(head.target)
   if (head.phase === 'failed' || target === undefined) return NOTHING
   const { vigil = new Vigil(), moves } = timers
@@ -209,6 +210,11 @@ function moveServices(scene: Scene, wanted: ReadonlyMap<string, Service>): Stage
     // The phase `running` creates their units, which start if the home returns. Only serving instances are still replaced.
     const hasOld = own.some(({ since }) => since !== service.since)
     if (head.phase === 'returning' && isHomeAway && (service.isAtHome || !hasOld)) continue
+    const inTheWay = own.length === 0 ? unitsBeforeStep(scene, service, wanted) : []
+    if (inTheWay.length > 0) {
+      moves.set(service.name, destroying(inTheWay))
+      continue
+    }
     const move = nextMove(app, service, own, view)
     if (move.kind !== 'finished') moves.set(service.name, move.kind === 'act' ? move.steps : [])
     // The head records the job before its unit goes, or the next decision would launch it again.
@@ -221,6 +227,19 @@ function moveServices(scene: Scene, wanted: ReadonlyMap<string, Service>): Stage
   return moves.size > 0 || steps.length > 0
     ? pending({ steps, waiting: due.join(', ') })
     : { kind: 'finished' }
+}
+
+/** A step of `pre_start` has its service's data. If two versions must not share that, the old one stops before it. */
+function unitsBeforeStep(
+  { app, units }: Scene,
+  { stepOf, count }: Service,
+  wanted: ReadonlyMap<string, Service>,
+): Unit[] {
+  if (stepOf === undefined || count === 0 || !app.head.touched.includes(stepOf)) return []
+  const service = wanted.get(stepOf)!
+  // A service that stops first for another reason may serve until the steps have succeeded.
+  const isExclusive = service.stopsFirst !== '' && service.data.length > 0
+  return isExclusive ? [...(units.get(stepOf) ?? [])] : []
 }
 
 /**
@@ -237,9 +256,9 @@ function mayBeNeededBy({ app, view, units }: Scene, service: Service, other: Ser
   return isNew && service.startsAfter?.includes(other.name) === true && namesOf(app.name, other).some(isStuck)
 }
 
-function remove({ app, view, timers, units }: Scene): Decision {
+function remove({ app, view, timers }: Scene): Decision {
   const { head } = app
-  const left = [...units.values()].flat()
+  const left = unitsOf(view, app.name)
   if (left.length > 0) {
     const needed = new Set(left.flatMap(unit => versionOf(app, unit)?.dependsOn ?? []))
     const free = left.filter(({ service }) => !needed.has(service))

@@ -8,7 +8,7 @@ import { failing, isStalled } from './failure.ts'
 import { doneWith } from './once.ts'
 import { becoming, type Decision, destroying } from './steps.ts'
 import type { Timers } from './timers.ts'
-import { type AppState, type FleetView, unitsByService, versionOf } from './view.ts'
+import { type AppState, type FleetView, unitsOf, versionOf } from './view.ts'
 
 const NEXT_STEP = { copy: 'unpack', unpack: 'save', save: 'swap' } as const
 const WORK = {
@@ -32,9 +32,9 @@ export function transferring(app: AppState, target: Revision, view: FleetView, t
 
   if (step === 'save' || step === 'swap') {
     // A service without data may have cached what a restore takes back, so all stop for that.
-    const units = [...unitsByService(view, app.name).values()]
-      .flat()
-      .filter(unit => kind === 'restore' || versionOf(app, unit)?.isAtHome !== false)
+    const units = unitsOf(view, app.name).filter(
+      unit => kind === 'restore' || versionOf(app, unit)?.isAtHome !== false,
+    )
     if (units.length > 0) return wait(`${units[0]!.service} to stop`, { steps: destroying(units) })
   }
   const machine = step === 'copy' || step === 'save' ? head.home : head.newHome

@@ -1,7 +1,7 @@
 import type { UnitBody, UnitStateBody } from '../../fleet/shapes.ts'
 import { matchesMetadata, type Requirements, readRequirements } from '../../fleet/unit/requirements.ts'
 import type { Head, Home } from '../head.ts'
-import { type Instance, instanceOf, unitName } from '../names.ts'
+import { FIRST_RUN_INDEX, type Instance, instanceOf, unitName } from '../names.ts'
 import type { ContainerReport, MachineReport } from '../reports.ts'
 import type { Revision, Service } from '../revision.ts'
 import type { InstanceBody } from '../shapes.ts'
@@ -99,8 +99,19 @@ export function hasEnded(report: UnitStateBody | undefined): boolean {
   return report?.systemdActiveState === 'active' && report.systemdSubState === 'exited'
 }
 
-/** `unitsByService` lists an app's instances, each service's in the order of their numbers. */
+/** `unitsByService` lists an app's instances, each service's in the order of their numbers. The runs of jobs are left out. */
 export function unitsByService(view: FleetView, app: string): Map<string, Unit[]> {
+  const instances = unitsOf(view, app).filter(({ index }) => index < FIRST_RUN_INDEX)
+  return Map.groupBy(instances, ({ service }) => service)
+}
+
+/** `runUnits` lists the units of an app's jobs. No deploy ends them. */
+export function runUnits(view: FleetView, app: string): Unit[] {
+  return unitsOf(view, app).filter(({ index }) => index >= FIRST_RUN_INDEX)
+}
+
+/** `unitsOf` lists the units of an app's instances and runs. */
+export function unitsOf(view: FleetView, app: string): Unit[] {
   const units: Unit[] = []
   for (const name of new Set([...view.units.keys(), ...view.states.keys()])) {
     const instance = name.startsWith(`${app}.`) ? instanceOf(name) : undefined
@@ -108,8 +119,7 @@ export function unitsByService(view: FleetView, app: string): Map<string, Unit[]
     if (instance !== undefined && (exists || view.states.get(name)?.length))
       units.push({ ...instance, name, exists })
   }
-  units.sort((a, b) => a.index - b.index || a.since - b.since)
-  return Map.groupBy(units, ({ service }) => service)
+  return units.sort((a, b) => a.index - b.index || a.since - b.since)
 }
 
 /** `namesOf` returns the names of a service's units. */

@@ -4,6 +4,8 @@ import { maintenanceOf } from '../ingress/maintenance.ts'
 import type { IngressView } from '../ingress/records.ts'
 import { withoutSecrets } from '../ingress/rules.ts'
 import { ingressOf } from '../ingress/status.ts'
+import type { JobBody } from '../jobs/shapes.ts'
+import { type JobsView, jobState } from '../jobs/status.ts'
 import { badAnswerLine, exitText } from '../reports.ts'
 import type { Revision, Service } from '../revision.ts'
 import { waitingFor } from '../rollout/next.ts'
@@ -15,6 +17,7 @@ import {
   hasEnded,
   namesOf,
   reportsOf,
+  runUnits,
   type State,
   stateOf,
   stateOn,
@@ -43,6 +46,7 @@ export function statusOf(
   lastLine: LastLine = () => '',
   proxies?: IngressView,
   firewalls?: Firewalls,
+  jobs?: JobsView,
 ): AppBody {
   const ingress = proxies && ingressOf(app, view, proxies)
   const { phase, target, good, before, touched, generation, home, failure, made } = app.head
@@ -52,6 +56,9 @@ export function statusOf(
   const history = [...app.revisions.values()]
     .flatMap(({ number, deployed }) => (deployed === undefined ? [] : { revision: number, ...deployed }))
     .sort((a, b) => a.revision - b.revision)
+  const services = (revision?.services ?? []).filter(
+    ({ name }) => !revision?.jobs?.some(job => job.name === name),
+  )
   const body = {
     name: app.name,
     phase,
@@ -68,11 +75,12 @@ export function statusOf(
     ...(work.length > 0 && { work }),
     ...(home && { home: { ...home, isUp: view.machines.has(home.id) } }),
     ...(failure && { failure }),
-    services: (revision?.services ?? []).map(service => {
+    services: services.map(service => {
       const root = rootReasons(service, revision!)
       const described = serviceBody(app, service, units.get(service.name) ?? [], view, lastLine, work)
       return root.length === 0 ? described : { ...described, root }
     }),
+    ...(revision?.jobs && { jobs: jobBodies(app, revision, view, jobs) }),
     ports: revision?.ports ?? [],
     ...(revision && firewalls && accessOf(revision, firewalls)),
     routes: revision?.routes ?? [],
@@ -84,6 +92,25 @@ export function statusOf(
     ...body,
     tag: createHash('sha256').update(JSON.stringify(body)).digest('hex').slice(0, TAG_DIGITS),
   }
+}
+
+function jobBodies(
+  app: AppState,
+  revision: Revision,
+  view: FleetView,
+  jobs: JobsView | undefined,
+): JobBody[] {
+  const units = Map.groupBy(runUnits(view, app.name), ({ service }) => service)
+  return revision.jobs!.map(job => {
+    const service = revision.services.find(({ name }) => name === job.name)!
+    const root = rootReasons(service, revision)
+    return {
+      ...jobState(app, job, view, jobs),
+      image: service.image.name,
+      ...(root.length > 0 && { root }),
+      instances: (units.get(job.name) ?? []).flatMap(unit => instancesOf(unit, false, view)),
+    }
+  })
 }
 
 function accessOf(revision: Revision, firewalls: Firewalls): Pick<AppBody, 'published' | 'firewallNotes'> {

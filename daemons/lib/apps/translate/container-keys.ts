@@ -7,8 +7,8 @@ type Reader = Keys<Draft>[string]
 
 export const NO_GPU = ['the machines have no driver for GPUs', 'Run this service elsewhere'] as const
 export const OF_ANOTHER = [
-  'a container cannot share this with another, which may run on another machine',
-  'Use a named volume, or write units by hand',
+  "a container cannot have the mounts of another, and without the key it lacks that one's files",
+  'Use a named volume, mounted in both',
 ] as const
 
 const text = (field: Field) => field.text()
@@ -34,7 +34,11 @@ function host(name: string, read: (field: Field) => unknown): Reader {
 function namespace(name: string, ...modes: string[]): Reader {
   return host(name, field => {
     const mode = field.text()
-    if (/^(service|container):/.test(mode)) field.refuse(...OF_ANOTHER)
+    if (/^(service|container):/.test(mode))
+      field.refuse(
+        "a container cannot share this with another, which may run on another machine. Without it they see neither each other's processes nor shared memory",
+        'Run both programs in one container, or write units by hand',
+      )
     else if (!modes.includes(mode)) field.refuse(`it can only be ${modes.join(' or ')}`)
     return mode
   })

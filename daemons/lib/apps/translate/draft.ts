@@ -1,6 +1,6 @@
 import type { Arch } from '../../architecture.ts'
 import type { TranslateInput } from '../project.ts'
-import type { Datum, SentMount, Volume } from '../revision.ts'
+import type { Datum, Hook, Job, SentMount, Volume } from '../revision.ts'
 import type { Field } from './field.ts'
 import type { Report } from './report.ts'
 
@@ -48,6 +48,14 @@ export interface Draft {
   isBuilt: boolean
   isGlobal: boolean
   isJob: boolean
+  /** Set for one that runs at its times or by hand, and not in a roll-out. */
+  job?: Job
+  /** As in `Service`. */
+  stepOf?: string
+  postStart?: Hook[]
+  preStop?: Hook[]
+  /** The names of the steps of its `pre_start`. */
+  steps?: string[]
   count: number
   restart: 'always' | 'on-failure' | 'no'
   graceSeconds: number
@@ -135,8 +143,8 @@ export function newDraft(name: string, field: Field, context: Context): Draft {
 
 /** `ignored` returns the reader of a key that has no effect. All services with that key share one note. */
 export function ignored(why: string): (field: Field, draft: Draft) => void {
-  return (field, { name, context }) =>
-    context.report.noteFor(name, `${field.place.slice(`services.${name}.`.length)} is ignored: ${why}`)
+  return (field, { name, field: { place }, context }) =>
+    context.report.noteFor(name, `${field.place.slice(place.length + 1)} is ignored: ${why}`)
 }
 
 /** `keepAllAtHome` puts all services of the app on one machine, and says why. */

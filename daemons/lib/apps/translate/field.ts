@@ -1,6 +1,7 @@
 import { parseDuration } from '../../cli/duration.ts'
 import { isObject } from '../../object.ts'
 import { type Report, TAKE_OUT } from './report.ts'
+import { unsupported } from './unsupported.ts'
 
 const DURATION_MS_MAX = 100 * 24 * 3_600_000
 
@@ -58,9 +59,13 @@ export class Field {
   }
 
   /** Calls the readers in the order of the table. Any other key goes to `other`, which refuses it by default. */
-  read<T>(keys: Keys<T>, into: T, other = (field: Field) => field.refuse('this key is not supported')): void {
+  read<T>(
+    keys: Keys<T>,
+    into: T,
+    other = (field: Field, key: string) => field.refuse(...unsupported(key)),
+  ): void {
     for (const [key, field] of this.entries())
-      if (!Object.hasOwn(keys, key) && !key.startsWith('x-') && !field.isEmpty) other(field)
+      if (!Object.hasOwn(keys, key) && !key.startsWith('x-') && !field.isEmpty) other(field, key)
     const mapping = this.#mapping()
     for (const key in keys) {
       if (!Object.hasOwn(mapping, key)) continue
@@ -79,6 +84,12 @@ export class Field {
   list(): Field[] {
     if (!Array.isArray(this.value)) return this.isEmpty ? [] : [this]
     return this.value.map(item => new Field(item, this.place, this.report))
+  }
+
+  /** Like `list`, but an item's place ends with its number, from 1. */
+  numbered(): Field[] {
+    if (!Array.isArray(this.value)) return this.#wrong('a list', [])
+    return this.value.map((item, at) => this.#child(`${at + 1}`, item))
   }
 
   text(): string {

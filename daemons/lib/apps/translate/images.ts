@@ -3,8 +3,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import { normalName } from '../images/reference.ts'
 import type { Project } from '../project.ts'
+import { containersOf } from './containers.ts'
 import type { Draft } from './draft.ts'
-import { Field, own } from './field.ts'
+import { own } from './field.ts'
 import { dockerfilesOf, type ImageNeed, imagesOf } from './needs.ts'
 import { Report } from './report.ts'
 
@@ -50,10 +51,11 @@ export function projectImagesOf(project: Project): ProjectImage[] {
 }
 
 function usersOf({ name: app, compose, sources }: Project): User[] {
-  const services = new Map(new Field(compose, '', new Report()).get('services').entries())
+  const services = new Map(containersOf(compose, new Report()).map(one => [one.name, one]))
   const dockerfiles = dockerfilesOf(compose)
   return imagesOf(compose).flatMap(need => {
-    const build = services.get(need.service)!.get('build')
+    const { field, origin } = services.get(need.service)!
+    const build = field.get('build')
     const path = dockerfiles.get(need.service)
     const user = {
       ...need,
@@ -61,6 +63,7 @@ function usersOf({ name: app, compose, sources }: Project): User[] {
       missingDockerfile: path !== undefined && own(sources, path)?.kind === 'missing' ? path : undefined,
     }
     if (need.name !== '') return user
+    if (origin.kind === 'step') return { ...user, name: `${app}-${origin.of}` }
     // Compose pulls only a name that the file gives.
     return need.isBuilt ? { ...user, name: `${app}-${need.service}`, pullPolicy: 'build' } : []
   })
@@ -125,7 +128,7 @@ function noteImage(
     report.note(`${first.name} is built only if its registry lacks ${name}, because of its pull_policy`)
   if (origin !== 'build') return
   const buildOf = (draft: Draft): unknown => draft.field.get('build').value
-  for (const draft of users.slice(1))
+  for (const draft of users.slice(1).filter(({ stepOf }) => stepOf === undefined))
     if (!draft.isBuilt) report.noteFor(draft.name, `other services run the image that ${first.name} builds`)
     else if (!isDeepStrictEqual(buildOf(draft), buildOf(first)))
       report.note(

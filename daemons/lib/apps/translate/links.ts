@@ -8,7 +8,7 @@ export function linkServices(drafts: ReadonlyMap<string, Draft>): void {
     const linked = new Set<string>()
     for (const link of draft.field.get('links').list()) {
       const [name = '', alias = name] = link.text().split(':')
-      if (!drafts.has(name))
+      if (!drafts.has(name) || drafts.get(name)!.job !== undefined)
         link.refuse(`${name} is not a service of the app`, 'Add it, or name its --profile')
       drafts.get(name)?.names.push(alias)
       linked.add(name)
@@ -32,6 +32,12 @@ function readDependencies(draft: Draft, drafts: ReadonlyMap<string, Draft>, link
         field.refuse('it is not a service of the app', 'Add it, or name its --profile')
       continue
     }
+    if (other.job !== undefined || other.stepOf !== undefined) {
+      if (draft.job !== undefined && other.job !== undefined)
+        draft.job.after = [...(draft.job.after ?? []), name]
+      else field.refuse('no deploy runs it, so nothing can wait for it', 'Run that work by pre_start')
+      continue
+    }
     draft.dependsOn.push(name)
     other.isNeeded = true
     if (['', 'service_started'].includes(condition.text()))
@@ -48,7 +54,7 @@ function refuseCircles(drafts: ReadonlyMap<string, Draft>): void {
   const visit = (draft: Draft) => {
     if (finished.has(draft.name)) return
     open.add(draft.name)
-    for (const name of draft.dependsOn) {
+    for (const name of [...draft.dependsOn, ...(draft.job?.after ?? [])]) {
       if (open.has(name))
         draft.field.get('depends_on').refuse(`${name} waits for it in turn`, 'Break the circle')
       else visit(drafts.get(name)!)

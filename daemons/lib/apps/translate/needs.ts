@@ -1,4 +1,5 @@
 import { posix } from 'node:path'
+import { containersOf } from './containers.ts'
 import { Field } from './field.ts'
 import { cleanPath, isMachinePath } from './paths.ts'
 import { Report } from './report.ts'
@@ -13,23 +14,20 @@ export interface ImageNeed {
   pullPolicy: string
 }
 
-/** `imagesOf` returns the image of each service. */
+/** `imagesOf` returns the image of each service, job and step. */
 export function imagesOf(compose: unknown): ImageNeed[] {
-  return new Field(compose, '', new Report())
-    .get('services')
-    .entries()
-    .map(([service, field]) => ({
-      service,
-      name: field.get('image').text(),
-      isBuilt: !field.get('build').isEmpty,
-      pullPolicy: field.get('pull_policy').text(),
-    }))
+  return containersOf(compose, new Report()).map(({ name: service, field }) => ({
+    service,
+    name: field.get('image').text(),
+    isBuilt: !field.get('build').isEmpty,
+    pullPolicy: field.get('pull_policy').text(),
+  }))
 }
 
 /** `dockerfilesOf` returns, by service, the Dockerfile on the client that a build needs. A remote context has none. */
 export function dockerfilesOf(compose: unknown): Map<string, string> {
   const paths = new Map<string, string>()
-  for (const [service, field] of new Field(compose, '', new Report()).get('services').entries()) {
+  for (const { name: service, field } of containersOf(compose, new Report())) {
     const build = field.get('build')
     const [context, file] = [build.get('context').text(), build.get('dockerfile').text() || 'Dockerfile']
     if (!context.startsWith('/') || !build.get('dockerfile_inline').isEmpty) continue
@@ -41,8 +39,8 @@ export function dockerfilesOf(compose: unknown): Map<string, string> {
 /** `sourcesOf` returns the paths and variables that the client must look at, for a project in this folder. */
 export function sourcesOf(compose: unknown, folder = '/'): { paths: string[]; variables: string[] } {
   const file = new Field(compose, '', new Report())
-  const services = file.get('services').entries()
-  const usesOf = (key: string) => services.flatMap(([, service]) => service.get(key).list())
+  const containers = containersOf(compose, new Report())
+  const usesOf = (key: string) => containers.flatMap(({ field }) => field.get(key).list())
   const paths = new Set<string>()
   const variables = new Set<string>()
   for (const mount of usesOf('volumes')) {

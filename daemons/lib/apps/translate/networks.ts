@@ -1,5 +1,4 @@
 import type { Revision } from '../revision.ts'
-import { OF_ANOTHER } from './container-keys.ts'
 import { type Draft, keepAllAtHome } from './draft.ts'
 import { type Field, type Keys, skip } from './field.ts'
 
@@ -28,7 +27,11 @@ const ATTACHMENT_KEYS: Keys<Draft> = {
 export function readNetworkMode(field: Field, draft: Draft): void {
   const mode = field.text()
   if (mode === 'host' || mode === 'none') draft.networkMode = mode
-  else if (/^(service|container):/.test(mode)) field.refuse(...OF_ANOTHER)
+  else if (/^(service|container):/.test(mode))
+    field.refuse(
+      `a container cannot have the network of another, which may run on another machine. Without the key they share no localhost, and its traffic does not pass through ${mode.replace(/^\w+:/, '')}, as it must for a VPN`,
+      "The two reach each other by their services' names: use those in place of localhost, and then take the key out in a second file, by !reset",
+    )
   else if (mode !== 'bridge' && mode !== 'default')
     field.refuse('it can only be host, none or bridge', 'Name a network under networks:')
 }

@@ -1,9 +1,9 @@
 import { NO_POLICY } from '../../firewall/policy.ts'
 import { portBodies, portLine } from '../access/reach.ts'
 import { allRoutes, withoutSecrets } from '../ingress/rules.ts'
-import { containerName, homeUnit, unitName } from '../names.ts'
+import { containerName, FIRST_RUN_INDEX, homeUnit, unitName } from '../names.ts'
 import type { Translation } from '../project.ts'
-import type { Port, Route } from '../revision.ts'
+import type { Job, Port, Route, Service } from '../revision.ts'
 import { homeText } from '../rollout/fixtures.ts'
 import type { PortBody } from '../shapes.ts'
 import { requestOf } from './request.ts'
@@ -20,6 +20,8 @@ export interface Printed {
   /** All ports, and who reaches them in a cluster without the firewall. */
   published?: PortBody[]
   routes?: Route[]
+  /** Each has the unit and the container of its first run above. */
+  jobs?: Job[]
   /** The services that can act as root. */
   root?: string[]
   notes: string[]
@@ -44,8 +46,13 @@ export function printOf(
     .map(({ name }) => name)
   const { app, homeMetadata } = revision
   if (homeMetadata !== undefined) printed.units[homeUnit(app)] = homeText(app, homeMetadata)
+  if (revision.jobs !== undefined) printed.jobs = revision.jobs
+  const indexesOf = ({ name, count }: Service): number[] =>
+    revision.jobs?.some(job => job.name === name)
+      ? [FIRST_RUN_INDEX]
+      : Array.from({ length: count }, (_, at) => at + 1)
   for (const service of revision.services)
-    for (let index = 1; index <= service.count; index++) {
+    for (const index of indexesOf(service)) {
       const instance = { app, service: service.name, since: service.since, index }
       printed.units[unitName(instance)] = service.unit
       printed.containers[containerName(instance)] = requestOf(revision, service, index)

@@ -60,6 +60,8 @@ const RESERVATION_KEYS: Keys<Draft> = {
 const DEPLOY_KEYS: Keys<Draft> = {
   mode: set('isGlobal', field => oneOf(field, 'replicated', 'global') === 'global'),
   replicas: count,
+  // `readJobLabels` reads it, when it knows the count.
+  labels: skip,
   resources: within({
     limits: (field, draft) => field.read(LIMIT_KEYS, draft),
     reservations: (field, draft) => field.read(RESERVATION_KEYS, draft),
@@ -93,6 +95,10 @@ export const SERVICE_KEYS: Keys<Draft> = {
   // `linkServices` reads these two, when it knows all services.
   depends_on: skip,
   links: skip,
+  // `settleHooks` reads these, when it knows which services are jobs.
+  pre_start: skip,
+  post_start: skip,
+  pre_stop: skip,
   container_name: (field, draft) => draft.names.push(field.text()),
   hostname: (field, draft) => {
     draft.config.Hostname = field.text()
@@ -125,10 +131,12 @@ export const SERVICE_KEYS: Keys<Draft> = {
 }
 
 /** `readService` reads all keys that concern this service alone. */
-export function readService(draft: Draft): void {
-  draft.field.read(SERVICE_KEYS, draft)
+export function readService(draft: Draft, keys = SERVICE_KEYS): void {
+  draft.field.read(keys, draft)
   readCommand(draft)
-  if (draft.image === '' && !draft.isBuilt) draft.field.refuse('it has no image', 'Give it image: or build:')
+  // A step without an image runs the one that its service builds.
+  if (draft.image === '' && !draft.isBuilt && draft.stepOf === undefined)
+    draft.field.refuse('it has no image', 'Give it image: or build:')
 }
 
 function readConstraints(field: Field, draft: Draft): void {

@@ -48,6 +48,9 @@ export function serviceOf(
     count: draft.isGlobal ? 1 : draft.count,
     isAtHome,
     ...paceOf(draft, stopsFirst(draft, routed.length > 0)),
+    ...(draft.stepOf !== undefined && { stepOf: draft.stepOf }),
+    ...(draft.postStart && { postStart: draft.postStart }),
+    ...(draft.preStop && { preStop: draft.preStop }),
     dependsOn: draft.dependsOn,
     ...(draft.startsAfter && { startsAfter: draft.startsAfter }),
     monitorMs: draft.monitorMs,
@@ -130,9 +133,16 @@ function isNamedWorker({ field, count, isGlobal, isJob, isNeeded, tcpTargets }: 
  * namespace and the script that attaches, which the units of older releases lack: they are not worth the restart of a
  * database.
  */
-function versionOf({ container, files, unit, volumes }: Service): string {
+function versionOf({ container, files, unit, volumes, postStart, preStop }: Service): string {
   const text = unit.replace(/^LogNamespace=.*\n/m, '').replace(LIGHT_ATTACH, 'ExecStart=/usr/bin/docker')
-  const parts = [container, files.map(({ target, entries }) => [target, entries]), text, volumes]
+  const parts = [
+    container,
+    files.map(({ target, entries }) => [target, entries]),
+    text,
+    volumes,
+    postStart,
+    preStop,
+  ]
   return JSON.stringify(parts, (_, value: unknown) =>
     isMapping(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value,
   )
@@ -155,10 +165,11 @@ function review(
     report.note(`the ${count} instances of ${name} share their data, on one machine`)
   const timeout = new Field(
     draft.labels.get(TIMEOUT_LABEL),
-    `${draft.field.place}.labels.${TIMEOUT_LABEL}`,
+    `${draft.field.get('labels').place}.${TIMEOUT_LABEL}`,
     report,
   )
-  if (!timeout.isEmpty && kind !== 'job')
+  // The steps of `pre_start` inherit the label.
+  if (!timeout.isEmpty && kind !== 'job' && draft.steps === undefined)
     timeout.refuse('only a job has a timeout', 'Take it out, or give the health check a start_period')
   // The leader would read a mistyped limit as none.
   else if (!timeout.isEmpty) timeout.milliseconds()

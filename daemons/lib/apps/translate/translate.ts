@@ -6,9 +6,12 @@ import type { TranslateInput, Translation } from '../project.ts'
 import { keyOf, type Revision } from '../revision.ts'
 import { kindsOf, settleArch } from './architecture.ts'
 import { checkBinds } from './binds.ts'
+import { containersOf } from './containers.ts'
 import { type Context, type Draft, newDraft } from './draft.ts'
 import { Field, isMapping, own } from './field.ts'
+import { readStep, settleHooks, withStepsTogether } from './hooks.ts'
 import { settleImages } from './images.ts'
+import { jobsOf, readJob, readJobLabels } from './jobs.ts'
 import { linkServices } from './links.ts'
 import { addImageVolumes } from './mounts.ts'
 import { DOCKER_NETWORKS, settleNames } from './networks.ts'
@@ -55,13 +58,15 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
       `Give -p up to ${NAME_BYTES_MAX} of a-z, 0-9, _ and -, but not unit, machine, ${DOCKER_NETWORKS.join(', ')}`,
     )
   const file = new Field(project.compose, '', report)
-  file.allow('name', 'version', 'services', 'volumes', 'networks', 'secrets', 'configs')
+  file.allow('name', 'version', 'services', 'jobs', 'volumes', 'networks', 'secrets', 'configs')
   const context = contextOf(input, file)
-  const drafts = draftsOf(file.get('services'), context)
+  const drafts = draftsOf(file, context)
   if (drafts.size === 0) return undefined
   settleImages(drafts, project)
   linkServices(drafts)
   applyScale(context, drafts)
+  for (const draft of drafts.values()) settleHooks(draft, drafts)
+  const jobs = jobsOf(file, drafts, context)
   const arch = settleArch(context, [...drafts.values()])
   checkSentSize(context)
   // Names can send the whole app home, so they are settled before any unit is written.
@@ -73,7 +78,8 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   settleTies([...drafts.values()])
   noteDockerNames([...drafts.values()])
   const names = [...drafts.keys()]
-  const services = [...drafts.values()].map((draft, at) => serviceOf(draft, networks[at]!, routes, names))
+  const read = [...drafts.values()].map((draft, at) => serviceOf(draft, networks[at]!, routes, names))
+  const services = withStepsTogether(read, number)
   const data = [...context.data.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
   const sources = data.flatMap(datum => (datum.kind === 'volume' ? [] : datum.source))
   for (const path of choices.data)
@@ -92,6 +98,7 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
     number,
     ...(arch !== DEFAULT_ARCH && { arch }),
     services,
+    ...(jobs.length > 0 && { jobs }),
     data,
     ports,
     ...storedRoutes(routes, choices, entries.length > 0),
@@ -132,10 +139,12 @@ function isFolder(path: unknown): boolean {
   return typeof path === 'string' && cleanPath(path) === path
 }
 
-function draftsOf(services: Field, context: Context): Map<string, Draft> {
+function draftsOf(file: Field, context: Context): Map<string, Draft> {
   const drafts = new Map<string, Draft>()
-  const entries = services.entries()
-  if (entries.length === 0) services.refuse('the app has none', 'Add one, or name its --profile')
+  const services = file.get('services')
+  const containers = containersOf(file.value, file.report)
+  const entries = containers.filter(({ origin }) => origin.kind === 'service')
+  if (containers.length === 0) services.refuse('the app has none', 'Add one, or name its --profile')
   if (entries.length > SERVICES_MAX) {
     services.refuse(
       `the app has ${entries.length}, and may have ${SERVICES_MAX}`,
@@ -144,8 +153,14 @@ function draftsOf(services: Field, context: Context): Map<string, Draft> {
     return drafts
   }
   const byLowerCase = new Map<string, string>()
-  for (const [name, field] of entries) {
-    if (!isServiceName(name))
+  // A step's name sorts after that of its service, which it needs.
+  for (const { name, field, origin } of containers) {
+    if (origin.kind === 'step' && !isServiceName(name))
+      field.refuse(
+        `its name ${name} is invalid`,
+        `Give the service a name of up to ${SERVICE_BYTES_MAX - 13} characters`,
+      )
+    else if (!isServiceName(name))
       field.refuse(
         'its name is invalid',
         `Use up to ${SERVICE_BYTES_MAX} letters, digits and ._-, with a letter or digit first`,
@@ -154,8 +169,14 @@ function draftsOf(services: Field, context: Context): Map<string, Draft> {
     if (twin !== undefined) field.refuse(`its name differs from ${twin} only in case`, 'Rename one')
     byLowerCase.set(name.toLowerCase(), name)
     const draft = newDraft(name, field, context)
-    readService(draft)
-    addImageVolumes(draft, own(context.input.images, name)?.volumes ?? [])
+    if (origin.kind === 'job') readJob(draft)
+    else if (origin.kind === 'step') readStep(draft, drafts.get(origin.of) ?? draft)
+    else {
+      readService(draft)
+      readJobLabels(draft)
+    }
+    // A job that dumps a database often has that database's image, and must not get a second volume for it.
+    if (!draft.isJob) addImageVolumes(draft, own(context.input.images, name)?.volumes ?? [])
     addMountPoints(draft)
     drafts.set(name, draft)
   }
@@ -167,6 +188,7 @@ function applyScale({ input, report }: Context, drafts: ReadonlyMap<string, Draf
     const refuse = (why: string) => report.refuse(`--scale ${name}`, why, `Remove it with --scale ${name}=`)
     const draft = drafts.get(name)
     if (draft === undefined) refuse('the app has no such service')
+    else if (draft.job ?? draft.stepOf) refuse('a run is one container')
     else if (draft.isGlobal) refuse('a global service has one instance on each machine')
     else if (count > INSTANCES_MAX) refuse(`a service has at most ${INSTANCES_MAX} instances`)
     else draft.count = count

@@ -1,5 +1,8 @@
+import { parseDuration } from '../../cli/duration.ts'
+import { RUN_MS_MAX } from '../jobs/end.ts'
 import { appNamespace } from '../logs/namespaces.ts'
 import { homeUnit } from '../names.ts'
+import { TIMEOUT_LABEL } from '../rollout/work.ts'
 import type { Draft } from './draft.ts'
 
 const LINE_BYTES_MAX = 500
@@ -24,6 +27,7 @@ export function unitTextOf(draft: Draft, image: string, isAtHome: boolean, names
     ([target, { shown }]) => `Mount=${wordOf(shown)} on ${wordOf(target)}`,
   )
   const variables = draft.variables.length > 0 ? [`Variables=${draft.variables.map(wordOf).join(' ')}`] : []
+  const steps = draft.steps === undefined ? [] : [`PreStart=${draft.steps.join(' ')}`]
   return textOf({
     Unit: [
       `Description=${draft.context.app}: ${draft.name}`,
@@ -34,7 +38,7 @@ export function unitTextOf(draft: Draft, image: string, isAtHome: boolean, names
       'StartLimitIntervalSec=0',
     ],
     Service: [...serviceLines(draft), `LogNamespace=${appNamespace(draft.context.app)}`],
-    'X-Container': [`Image=${wordOf(image)}`, ...mounts, ...variables].map(cut),
+    'X-Container': [`Image=${wordOf(image)}`, ...mounts, ...variables, ...steps].map(cut),
     'X-Fleet': fleetLines(draft, isAtHome, names),
   })
 }
@@ -44,13 +48,20 @@ export function withImageLine(unit: string, image: string): string {
   return unit.replace(/^Image=.*$/m, () => cut(`Image=${wordOf(image)}`))
 }
 
-function serviceLines({ isJob, graceSeconds, restart }: Draft): string[] {
-  const start = ['ExecStartPre=/usr/bin/appctl create %n', `${LIGHT_ATTACH} start --attach %p.%i`]
+function serviceLines({ isJob, job, stepOf, preStop, labels, graceSeconds, restart }: Draft): string[] {
+  // An earlier release lacks `claim`, so it fails a run that it could not keep from running twice.
+  const start = [
+    `ExecStartPre=/usr/bin/appctl ${job ? 'claim' : 'create'} %n`,
+    `${LIGHT_ATTACH} start --attach %p.%i`,
+  ]
+  // The leader stops a run at its limit. This ends one on a machine that is cut off.
+  const limitMs = Math.max(RUN_MS_MAX, parseDuration(labels.get(TIMEOUT_LABEL) ?? '') ?? 0)
   const end = [
     // systemd skips ExecStop after a start that failed or was cancelled.
     'ExecStopPost=-/usr/bin/docker stop %p.%i',
-    'ExecStopPost=-/usr/bin/docker rm --force %p.%i',
-    'TimeoutStartSec=infinity',
+    // The VOLUMEs of the image of a job or step are not data, and go with the container. Named volumes stay.
+    `ExecStopPost=-/usr/bin/docker rm --force ${job || stepOf ? '--volumes ' : ''}%p.%i`,
+    `TimeoutStartSec=${job ? Math.ceil(limitMs / 1000) + STOP_EXTRA_SECONDS : 'infinity'}`,
     `TimeoutStopSec=${graceSeconds + STOP_EXTRA_SECONDS}`,
   ]
   if (isJob) return [...REMAINING, ...start, ...end]
@@ -59,6 +70,7 @@ function serviceLines({ isJob, graceSeconds, restart }: Draft): string[] {
     'ExecStartPost=/usr/bin/appctl ready %n',
     'ExecStop=-/usr/bin/meshctl drain %p.%i',
     'ExecStop=/usr/bin/sleep 3',
+    ...(preStop ? ['ExecStop=-/usr/bin/appctl pre-stop %n'] : []),
     'ExecStop=-/usr/bin/docker stop %p.%i',
     ...end,
     // A container that has ended with 0 has passed, and only an active unit says so.
@@ -74,7 +86,8 @@ function fleetLines(draft: Draft, isAtHome: boolean, names: readonly string[]): 
   if (draft.isGlobal) lines.push('Global=true')
   else if (isAtHome) lines.push(`MachineOf=${homeUnit(app)}`)
   else {
-    lines.push('Spread=%p@*', 'Rebalance=no')
+    // A run cannot be moved, so it must not begin on a drained machine.
+    lines.push(draft.job ? 'Temporary=true' : 'Spread=%p@*', 'Rebalance=no')
     // The short pattern of `cache` would match the units of `cache.redis` too.
     if (draft.bindings.size > 0 || draft.networkMode === 'host') {
       const hasLookalike = names.some(name => name.startsWith(`${draft.name}.r`))

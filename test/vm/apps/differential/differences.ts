@@ -56,4 +56,14 @@ export const DIFFERENCES: readonly Difference[] = [
     plan: 'mode: host',
     manual: "shows the visitor's address",
   },
+  {
+    observations: ['hooks: a step without a user: id', 'hooks: a step without a working_dir: folder'],
+    plan: "a step of pre_start inherits the service's user",
+    manual: 'a step of `pre_start` inherits',
+  },
+  {
+    observations: ['hooks: it stops although pre_stop fails'],
+    plan: 'a pre_stop that fails does not keep the container from stopping',
+    manual: 'the container stops all the same',
+  },
 ]

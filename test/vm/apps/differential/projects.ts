@@ -10,8 +10,9 @@ export interface Project {
   observe: string
 }
 
-const TRACE = '/run/trace:/trace'
-const sh = (script: string): string[] => ['sh', '-c', script.replaceAll('$', () => '$$')]
+export const TRACE = '/run/trace:/trace'
+/** `sh` returns a command that runs a script. */
+export const sh = (script: string): string[] => ['sh', '-c', script.replaceAll('$', () => '$$')]
 /** `busybox` returns a service that runs a script. */
 export const busybox = (script = 'exec sleep 1d', more: object = {}): object => ({
   image: 'busybox',

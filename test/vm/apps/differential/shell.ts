@@ -4,7 +4,7 @@ import type { Project } from './projects.ts'
 
 export type Side = 'compose' | 'cluster'
 
-const FOLDER = '/srv/projects'
+export const FOLDER = '/srv/projects'
 /** A roll-out that stands still would take ten minutes to fail. */
 const UP_SECONDS_MAX = 540
 

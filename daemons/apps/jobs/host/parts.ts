@@ -1,0 +1,38 @@
+import type { Home } from '#lib/apps/head.ts'
+import type { KeyStore } from '#lib/etcd/store.ts'
+import { systemClock as clock } from '#lib/time/host/clock.ts'
+import type { Route } from '../../api/host/server.ts'
+import type { AppStore } from '../../store/store.ts'
+import type { Units } from '../../units/host/units.ts'
+import type { Fleet, Jobs } from '../../world.ts'
+import { Scheduler } from '../scheduler.ts'
+import { JobStore } from '../store.ts'
+import { jobRoutes } from './routes.ts'
+
+interface Neighbours {
+  machine: Home
+  keys: KeyStore
+  store: AppStore
+  fleet: Fleet
+  units: Units
+  isTrial(): boolean | undefined
+  log(line: string): void
+}
+
+/** `openJobs` joins the records of jobs with their routes and the scheduler. */
+export function openJobs(
+  neighbours: Neighbours,
+  signal: AbortSignal,
+): Jobs & { routes: Route[]; schedule(isLeading: () => boolean): Promise<void> } {
+  const jobs = new JobStore({ keys: neighbours.keys, clock, signal })
+  return {
+    routes: jobRoutes({ ...neighbours, jobs }),
+    schedule: isLeading =>
+      new Scheduler({ ...neighbours, jobs, isLeading, clock, now: Date.now }).run(signal),
+    async readyFor(apps) {
+      if (apps.some(({ head, revisions }) => revisions.get(head.target)?.jobs)) await jobs.listed()
+    },
+    view: () => ({ recordOf: (app, job) => jobs.recordOf(app, job), isTrial: neighbours.isTrial() === true }),
+    onChange: listener => jobs.onChange(listener),
+  }
+}
