@@ -35,6 +35,8 @@ export interface AppMachine {
   proxy?: AppdSettings['proxy']
   zone?: AppdSettings['zone']
   env?: NodeJS.ProcessEnv
+  /** That of another release, from which its appd runs. */
+  checkout?: string | undefined
 }
 
 /** `AppCluster` has the machines `core-01`, `core-02` and so on. `ROOT/run` has their sockets. */
@@ -103,7 +105,10 @@ export class AppCluster {
       proxy,
       zone,
     }
-    const words = ['--disable-warning=ExperimentalWarning', `${import.meta.dirname}/appd.ts`]
+    const words = [
+      '--disable-warning=ExperimentalWarning',
+      `${machine.checkout ? `${machine.checkout}/test/apps/lib` : import.meta.dirname}/appd.ts`,
+    ]
     const appd = spawn(process.execPath, [...words, JSON.stringify(settings)], {
       env: { ...process.env, ...env },
     })

@@ -79,6 +79,7 @@ await t.test('on one machine', { timeout: 0, skip: COMPOSE === undefined && 'nee
     t.match(Object.fromEntries(cluster.seen), {
       'hooks: the first start': 'first second post own',
       'hooks: the service reads what a step has fetched': 'db',
+      'hooks: a changed step': 'stop stopped first changed post own',
       'hooks: a failed step': 'one',
     })
     await compare(t, compose, cluster)

@@ -116,5 +116,6 @@ export function afterAwaited(record: JobRecord, { view, now }: Scene): JobRecord
 export function spanText(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000))
   if (seconds < 120) return `${seconds} s`
-  return seconds < 2 * 3600 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} hours`
+  if (seconds < 2 * 3600) return `${Math.round(seconds / 60)} min`
+  return seconds <= 48 * 3600 ? `${Math.round(seconds / 3600)} hours` : `${Math.round(seconds / 86_400)} days`
 }

@@ -45,7 +45,10 @@ const DIFFERENCES: readonly (readonly [string, Applies])[] = [
       return Boolean((User && User === container.User) || (WorkingDir && WorkingDir === container.WorkingDir))
     },
   ],
-  ['a pre_stop that fails does not keep the container from stopping', ({ preStop }) => preStop !== undefined],
+  [
+    'pre_stop also runs when a deploy replaces the container, and its failure does not keep the container from stopping',
+    ({ preStop }) => preStop !== undefined,
+  ],
   [
     "a published port shows a machine's address in place of the visitor's, unless it has mode: host",
     // Those that `hidesVisitors` have a note of their own, in every plan.

@@ -62,8 +62,13 @@ export const DIFFERENCES: readonly Difference[] = [
     manual: 'a step of `pre_start` inherits',
   },
   {
+    observations: ['hooks: a changed step'],
+    plan: 'pre_stop also runs when a deploy replaces the container',
+    manual: 'it runs before each stop',
+  },
+  {
     observations: ['hooks: it stops although pre_stop fails'],
-    plan: 'a pre_stop that fails does not keep the container from stopping',
+    plan: 'its failure does not keep the container from stopping',
     manual: 'the container stops all the same',
   },
 ]
