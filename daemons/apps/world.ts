@@ -75,6 +75,8 @@ export interface Jobs {
   /** Returns when `view` knows the jobs of these apps. @throws UserError */
   readyFor(apps: readonly AppState[]): Promise<void>
   view(): JobsView
+  /** Names the jobs that were stopped by their names. @throws UserError */
+  stopped(app: AppState): Promise<string[]>
   /** Returns a function that ends the subscription. */
   onChange(listener: () => void): () => void
 }

@@ -97,11 +97,20 @@ for (const api of [2, 3])
     )
     t.match(
       await fleetctl('stop shop'),
-      /^0 .*long +skips its times; its run of .* is stopped\n.*report is stopped, until/s,
+      /^0 .*long +skips its times; its run of .* is stopped\n.*report is stopped\n/s,
     )
     t.match(await long, /^130 .*long: stopped on /s)
     t.strictSame([cluster.containers, await fleetctl('export shop shop.tar')], [[], '0 '])
-    t.match(await fleetctl('start shop'), /^0 .*report runs next at \d{4}-12-31 23:00 UTC/s)
+    t.match(await fleetctl('stop shop closed'), /^0 .*closed is stopped, until fleetctl start shop closed\n/s)
+    await until(async () => (await fleetctl('deploy --dry-run')).includes('the job closed stays stopped'))
+    t.match(await fleetctl('deploy -y'), /^0 /)
+    await cluster.settled('shop', ({ jobs }) => jobs[3].next !== undefined)
+    t.equal(
+      (await job('closed')).pausedBy,
+      'stop',
+      'a deploy starts only the jobs that were stopped with the app',
+    )
+    t.match(await fleetctl('start shop'), /^0 .*closed runs next at \d{4}-01-01 00:00 UTC/s)
 
     t.match(await fleetctl('undeploy -y --delete-data shop'), /^0 .*- report .*shop is removed\n$/s)
     const etcd = await cluster.fleet.connect()

@@ -44,6 +44,8 @@ export interface Planning extends ImageSources {
   unlocked?(): Promise<string[]>
   /** Returns the facts of the machines that answer, by name. */
   machines?(): Promise<ReadonlyMap<string, MachineFacts>>
+  /** Names the jobs of an app that a deploy leaves stopped. */
+  stoppedJobs?(app: AppState): Promise<string[]>
   /** Says why the system's fixes do not arrive. */
   warning?(): Promise<string | undefined>
   backups?: Backups | undefined
@@ -113,6 +115,8 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
   // The client knows only the file's image, and would send that in place of a tag that its registry lacks.
   for (const service of fileNames.keys()) for (const asked of [unsent, wanted]) delete asked[service]
   said.reminders.push(...tags)
+  for (const job of (before.app && (await planning.stoppedJobs?.(before.app))) ?? [])
+    said.reminders.push(`the job ${job} stays stopped; fleetctl start ${project.name} ${job} starts it`)
   const firewalls = hasPorts ? await planning.firewalls?.() : undefined
   const cluster = { ...(await clusterOf(request, planning)), proxies, firewalls }
   const body = await planWithHolders(request, cluster, images, planning)

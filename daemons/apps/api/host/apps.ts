@@ -157,6 +157,7 @@ function planningOf(parts: Parts) {
     dns: parts.dns,
     warning: async () =>
       parts.keys && fixesWarning(await readReport(parts.keys), () => machineVersions(parts)),
+    stoppedJobs: async state => (await parts.jobs?.stopped(state)) ?? [],
     machines: () => factsOfMachines(parts),
     unlocked: () => unlockedMachines(parts),
     unreachable: async () => (await parts.mesh?.unreachable()) ?? [],

@@ -32,6 +32,14 @@ export function openJobs(
     async readyFor(apps) {
       if (apps.some(({ head, revisions }) => revisions.get(head.target)?.jobs)) await jobs.listed()
     },
+    async stopped({ name: app, head, revisions }) {
+      const names = revisions.get(head.target)?.jobs?.map(({ name }) => name) ?? []
+      if (names.length > 0) await jobs.listed()
+      return names.filter(name => {
+        const record = jobs.recordOf(app, name)
+        return typeof record === 'object' && record.isPaused && record.pausedDuring === undefined
+      })
+    },
     view: () => ({ recordOf: (app, job) => jobs.recordOf(app, job), isTrial: neighbours.isTrial() === true }),
     onChange: listener => jobs.onChange(listener),
   }

@@ -1,6 +1,6 @@
 // The routes for jobs: #lib/apps/jobs/shapes.ts lists them.
 
-import type { Home } from '#lib/apps/head.ts'
+import type { Head, Home } from '#lib/apps/head.ts'
 import { requireManual, withAsked, withStart, withStop } from '#lib/apps/jobs/orders.ts'
 import type { JobRecord } from '#lib/apps/jobs/record.ts'
 import { type AskedBody, RUN_BEGINS } from '#lib/apps/jobs/shapes.ts'
@@ -25,7 +25,10 @@ interface Parts {
 
 /** `jobRoutes` serves `fleetctl run`, `stop` and `start` for jobs, and `appctl claim`. */
 export function jobRoutes({ machine, store, jobs, units }: Parts): Route[] {
-  const order = (verb: string, changed: (record: JobRecord, now: number, job: Job) => JobRecord): Route => ({
+  const order = (
+    verb: string,
+    changed: (record: JobRecord, now: number, job: Job, withApp?: Head) => JobRecord,
+  ): Route => ({
     method: 'POST',
     path: `/v1/apps/*/jobs/*/${verb}`,
     async answer(exchange, appName, name) {
@@ -34,7 +37,9 @@ export function jobRoutes({ machine, store, jobs, units }: Parts): Route[] {
       if (app === undefined || job === undefined || app.head.phase === 'removing')
         throw new Refusal(404, 'the running revision has no such job', 'see fleetctl apps')
       const now = Date.now()
-      await jobs.change(app.name, job.name, record => changed(record, now, job))
+      await jobs.change(app.name, job.name, record =>
+        changed(record, now, job, exchange.query.get('with') === 'app' ? app.head : undefined),
+      )
       exchange.send(verb === 'run' ? ({ askedAt: now } satisfies AskedBody) : {})
     },
   })
@@ -43,7 +48,7 @@ export function jobRoutes({ machine, store, jobs, units }: Parts): Route[] {
       requireManual(job)
       return withAsked(record, job.name, now)
     }),
-    order('stop', withStop),
+    order('stop', (record, now, _, withApp) => withStop(record, now, withApp)),
     order('start', withStart),
     {
       method: 'POST',

@@ -91,11 +91,13 @@ export async function switchJobs(
   verb: 'start' | 'stop',
   app: AppBody,
   jobs: readonly JobBody[],
-  { flags, io }: Context,
+  { flags, io, words }: Context,
   appd: Appd,
 ): Promise<void> {
   if (jobs.length === 0) return
-  for (const { name } of jobs) await appd.json('POST', `${jobPath(app, name)}/${verb}`, {})
+  const isWithApp = words.length === 1
+  for (const { name } of jobs)
+    await appd.json('POST', `${jobPath(app, name)}/${verb}${isWithApp ? '?with=app' : ''}`, {})
   const isSettled = (job: JobBody | undefined): boolean => {
     if (job === undefined) return true
     if (verb === 'stop') return job.pausedBy === 'stop' && job.instances.length === 0
@@ -114,7 +116,8 @@ export async function switchJobs(
     if (flags.on('no-block') || jobs.every(({ name }) => isSettled(jobOf(last, name)))) break
   const lineOf = ({ name }: JobBody): string => {
     const job = jobOf(last, name)
-    if (verb === 'stop') return `${name} is stopped, until fleetctl start ${app.name} ${name}`
+    if (verb === 'stop')
+      return `${name} is stopped${isWithApp ? '' : `, until fleetctl start ${app.name} ${name}`}`
     return job?.next === undefined
       ? `${name} is started`
       : `${name} runs next at ${nextText(job, Date.now())}`

@@ -71,9 +71,10 @@ export function unitLines(units: readonly UnitBody[]): string[] {
 
 /** `revisionLines` shows what an app will run and open, and none of its secrets. @param data the keys in its point */
 export function revisionLines(revision: Revision, data: readonly string[]): string[] {
-  const { deployed, services, choices } = revision
+  const { deployed, services, choices, jobs = [] } = revision
   const lists = {
     data,
+    jobs: jobs.map(({ name, schedule }) => `${name} (${schedule?.cron ?? 'by hand'})`),
     published: publishedOf(revision).map(port => `${portName(port)} ${portWay(port)}`),
     routes: allRoutes(revision).map(
       route => `${route.host}${route.path} -> ${toText(route)}${rulesText(route)}`,

@@ -7,6 +7,7 @@ import type { Revision, Schedule, Service } from '../revision.ts'
 import type { Step } from '../rollout/steps.ts'
 import { type AppState, runUnits, type Unit } from '../rollout/view.ts'
 import { afterAwaited, afterRun, type Scene } from './end.ts'
+import { deployMark, withStart } from './orders.ts'
 import { type JobRecord, NO_RECORD, RUNS_KEPT, without, withPassedOver, withPast } from './record.ts'
 import { timeAfter, timesAfter } from './times.ts'
 import { obstacleOf } from './waits.ts'
@@ -115,6 +116,9 @@ function recounted(
     const why = isTrial ? 'the cluster was a trial' : 'the app was restored'
     return isNoted ? undefined : { ...record, skips: { why } }
   }
+  // A deploy starts the services of a stopped app, and nobody would notice that its nightly work stays stopped.
+  if (head.phase === 'running' && (record.pausedDuring ?? deployMark(head)) !== deployMark(head))
+    return withStart(record, now)
   const isSame = record.schedule?.cron === schedule?.cron && record.schedule?.zone === schedule?.zone
   if (head.phase !== 'running' || record.isPaused || (isSame && record.skips === undefined)) return undefined
 

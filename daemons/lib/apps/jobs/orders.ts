@@ -1,7 +1,7 @@
 // The changes of a job's record that do not come from the leader: a machine's claim, and a person's commands.
 
 import { UserError } from '../../errors.ts'
-import type { Home } from '../head.ts'
+import type { Head, Home } from '../head.ts'
 import type { Job } from '../revision.ts'
 import { type JobRecord, type Run, withEnd, without, withPassedOver, withPast } from './record.ts'
 
@@ -50,18 +50,27 @@ export function withAsked(record: JobRecord, name: string, now: number): JobReco
 }
 
 /** `withStop` pauses a job, and ends its runs. The leader destroys the unit that is then left over. */
-export function withStop(record: JobRecord, now: number): JobRecord {
+export function withStop(record: JobRecord, now: number, withApp?: Head): JobRecord {
   const { run, queued, askedAt } = record
-  let next = without(record, 'queued', 'askedAt', 'heldBy')
+  let next = without(record, 'queued', 'askedAt', 'heldBy', 'pausedDuring')
   if (run !== undefined) next = withEnd(next, { state: 'stopped', why: STOPPED }, now)
   if (queued !== undefined) next = withPassedOver(next, [queued], 'skipped', STOPPED)
   if (askedAt !== undefined) next = withPast(next, { state: 'skipped', askedAt, why: STOPPED })
-  return { ...next, isPaused: true }
+  // A job that was stopped by its name stays so, also after a stop of the whole app.
+  const endsByDeploy = withApp !== undefined && (!record.isPaused || record.pausedDuring !== undefined)
+  return { ...next, isPaused: true, ...(endsByDeploy && { pausedDuring: deployMark(withApp) }) }
+}
+
+/** `deployMark` changes with each deploy, rollback to another revision, restore and move. */
+export function deployMark({ good, last, generation = 0 }: Head): string {
+  return `${good} ${last} ${generation}`
 }
 
 /** `withStart` ends a pause. It also frees a job that a wrong clock has sent into the future. */
 export function withStart(record: JobRecord, now: number): JobRecord {
   if ((record.taken ?? 0) > now + SKEW_MS_MAX)
-    return without(record, 'isPaused', 'taken', 'due', 'queued', 'schedule')
-  return record.isPaused ? { ...without(record, 'isPaused'), skips: { why: STOPPED, at: now } } : record
+    return without(record, 'isPaused', 'pausedDuring', 'taken', 'due', 'queued', 'schedule')
+  return record.isPaused
+    ? { ...without(record, 'isPaused', 'pausedDuring'), skips: { why: STOPPED, at: now } }
+    : record
 }

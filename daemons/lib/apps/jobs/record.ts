@@ -44,6 +44,8 @@ export interface JobRecord {
   /** A person has asked for a run, which has not been launched. */
   askedAt?: number
   isPaused?: true
+  /** Set if it was stopped with its app: the `deployMark` of that time. Its pause then ends as that of the services. */
+  pausedDuring?: string
   /** The times until `at`, or until the job can run again, are skipped. */
   skips?: { why: string; at?: number }
   /** Why `due` has passed without a run. */

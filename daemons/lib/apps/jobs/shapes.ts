@@ -2,7 +2,7 @@
  * The routes of appd for jobs (docs/protocols/apps-jobs.md).
  *
  *   POST /v1/apps/APP/jobs/JOB/run     AskedBody
- *   POST /v1/apps/APP/jobs/JOB/stop    {}
+ *   POST /v1/apps/APP/jobs/JOB/stop    {}; with `?with=app` the next deploy starts it again
  *   POST /v1/apps/APP/jobs/JOB/start   {}
  *   POST /v1/units/UNIT/claim          {token}, lines to {}; for appctl, on the unix socket only
  */

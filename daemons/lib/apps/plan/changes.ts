@@ -143,7 +143,7 @@ function stepsLine({ unit }: Service): string | undefined {
 }
 
 /** `variablesOf` returns a service's environment. */
-export function variablesOf({ container }: Service): Record<string, string> {
+export function variablesOf({ container }: Pick<Service, 'container'>): Record<string, string> {
   const pairs = ((container.Env ?? []) as string[]).map(pair => /^([^=]*)=?(.*)$/s.exec(pair)!.slice(1))
   return Object.fromEntries(pairs)
 }

@@ -29,7 +29,8 @@ const DIFFERENCES: readonly (readonly [string, Applies])[] = [
   ],
   [
     "the host name is the service's name",
-    (service, revision) => !service.container.Hostname && 'Hostname' in requestOf(revision, service, 1),
+    (service, revision) =>
+      !service.stepOf && !service.container.Hostname && 'Hostname' in requestOf(revision, service, 1),
   ],
   [
     "the container's user gets new folders of data, and sent files that only their owner can read",

@@ -26,7 +26,10 @@ export function shownLines(
   instance: Instance,
   service: Service | undefined,
 ): string[] {
-  const secrets = Object.entries(service === undefined ? {} : variablesOf(service))
+  const hooks = [...(service?.postStart ?? []), ...(service?.preStop ?? [])]
+  const holders = service === undefined ? [] : [service, ...hooks.map(({ Env }) => ({ container: { Env } }))]
+  const secrets = holders
+    .flatMap(holder => Object.entries(variablesOf(holder)))
     .flatMap(([name, value]) => secretsIn(name, value).map(secret => ({ name, secret })))
     .sort((a, b) => b.secret.length - a.secret.length)
   const masked = (line: string): string =>

@@ -17,8 +17,10 @@ import { applyTags } from '../plan/tags.ts'
 import { touchedBy } from '../rollout/begin.ts'
 import { next } from '../rollout/next.ts'
 import { Timers } from '../rollout/timers.ts'
+import { shownLines } from '../status/lines.ts'
 import { projectImagesOf } from './images.ts'
 import { sourcesOf } from './needs.ts'
+import { rootReasons } from './root.ts'
 
 const NIGHTLY = { image: 'shop:1', triggers: { schedule: ['0 2 * * *'] } }
 const withJobs = (jobs, services = { db: {} }, more = {}) =>
@@ -348,6 +350,13 @@ t.test('a hook is in the revision and never in the unit, and its change is a new
     'ExecStop=/usr/bin/sleep 3\nExecStop=-/usr/bin/appctl pre-stop %n\nExecStop=-/usr/bin/docker stop',
   )
   t.notMatch(web.unit, 'marked')
+  const secret = revisionOf({
+    web: { pre_stop: [{ command: ['a'], privileged: true, environment: { TOKEN: 'marked' } }] },
+  })
+  t.strictSame(rootReasons(secret.services[0], secret), ['a privileged pre_stop'])
+  t.strictSame(shownLines(['bad marked'], { app: 'shop', service: 'web' }, secret.services[0]), [
+    'bad $TOKEN',
+  ])
   t.strictSame(changesBetween(running, revisionOf(hooks('other'), { running }), []), [
     { sign: '~', name: 'web', detail: 'post_start' },
   ])

@@ -63,6 +63,8 @@ export function rootReasons(service: Service, revision: Revision): string[] {
   const devices = (host.Devices ?? []).map(({ PathOnHost }) => cleanPath(PathOnHost) ?? '')
   const reasons = [
     host.Privileged && 'privileged',
+    service.postStart?.some(({ Privileged }) => Privileged) && 'a privileged post_start',
+    service.preStop?.some(({ Privileged }) => Privileged) && 'a privileged pre_stop',
     (Labels as Record<string, string>)['orlop.trusted'] === 'true' && 'the label orlop.trusted',
     host.NetworkMode === 'host' && 'network_mode: host',
     host.PidMode === 'host' && 'pid: host',

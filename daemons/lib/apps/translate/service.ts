@@ -22,7 +22,7 @@ export function settleTies(drafts: readonly Draft[]): void {
     draft.ties = tiesOf(requests[at]!, requests)
       .map(({ thing }) => thing)
       .filter(thing => !input.spread?.get(draft.name)?.includes(thing))
-    if (draft.ties.length > 0)
+    if (draft.ties.length > 0 && draft.stepOf === undefined)
       report.note(
         `${draft.name} lives at the app's home, because it needs that machine's ${draft.ties.join(', ')}`,
       )

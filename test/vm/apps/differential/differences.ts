@@ -67,7 +67,7 @@ export const DIFFERENCES: readonly Difference[] = [
     manual: 'it runs before each stop',
   },
   {
-    observations: ['hooks: it stops although pre_stop fails'],
+    observations: ['hooks: containers after a failed pre_stop'],
     plan: 'its failure does not keep the container from stopping',
     manual: 'the container stops all the same',
   },

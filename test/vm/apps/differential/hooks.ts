@@ -79,8 +79,8 @@ END
       see 'it runs after a failed step' "$(id_of fussy | wc -l)"
       mv /run/trace/fail-one /run/trace/fail-post; up; see 'status after a failed post_start' $?; order 'a failed post_start'
       mv /run/trace/fail-post /run/trace/fail-stop; up; : > /run/trace/order
-      if [ $side = compose ]; then docker compose stop; else fleetctl stop fussy; fi
-      order 'a failed pre_stop'; see 'it stops although pre_stop fails' "$(id_of fussy | wc -l)"
+      if [ $side = compose ]; then docker compose stop; else fleetctl stop fussy; soon 'test -z "$(id_of fussy)"'; fi
+      order 'a failed pre_stop'; see 'containers after a failed pre_stop' "$(id_of fussy | wc -l)"
       [ $side = cluster ] || docker compose kill
       cd ..`,
   },
