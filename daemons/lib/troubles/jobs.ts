@@ -9,6 +9,8 @@ import { clockText } from './words.ts'
 
 /** A roll-out, a restart of the home and the wait after a lost run are mostly over by then. */
 const OVERDUE_MS = 20 * 60_000
+/** A run that has kept a later time from running may hang, once it is this old. */
+const HUNG_MS = 3_600_000
 
 /** `jobTroubles` tells of runs that failed or were lost, and of jobs that do not get to run. */
 export function jobTroubles(app: Pick<AppBody, 'name' | 'phase'>, job: JobBody, now: number): Trouble[] {
@@ -35,6 +37,7 @@ export function jobTroubles(app: Pick<AppBody, 'name' | 'phase'>, job: JobBody, 
     level: 'warn',
     what: `${subject} does not run`,
   } as const
+  const run = job.runs.find(({ state }) => state === 'running')
   if (isUnreadable)
     troubles.push({
       ...stuck,
@@ -46,11 +49,17 @@ export function jobTroubles(app: Pick<AppBody, 'name' | 'phase'>, job: JobBody, 
       why: `A machine's clock was wrong, and it has run for ${clockText(taken, now)} UTC already`,
       command: `fleetctl start ${app.name} ${name}`,
     })
-  else if (
-    next !== undefined &&
-    now - next >= OVERDUE_MS &&
-    !job.runs.some(({ state }) => state === 'running')
-  )
+  else if (run !== undefined) {
+    // With a time limit, its author has said how long a run may take.
+    if (job.timeoutMs === undefined && taken > run.startedAt! && now - run.startedAt! >= HUNG_MS)
+      troubles.push({
+        ...stuck,
+        what: `${subject} may hang`,
+        why: `Its run of ${runName(run, now)} is still in progress, and later times are passed over. fleetctl stop ${app.name} ${name} ends it. If it is meant to take this long, give it the label orlop.timeout`,
+        since: run.startedAt!,
+        command: `fleetctl logs ${app.name} ${name}`,
+      })
+  } else if (next !== undefined && now - next >= OVERDUE_MS)
     troubles.push({
       ...stuck,
       why: `It was due at ${clockText(next, now)} UTC, and ${waitsFor ? `waits for ${waitsFor}` : 'the machine that leads may run a release without jobs'}`,

@@ -5,11 +5,14 @@ import { request } from 'node:http'
 import { setTimeout as pause } from 'node:timers/promises'
 import { containerName, instanceOf } from '#lib/apps/names.ts'
 import type { Hook } from '#lib/apps/revision.ts'
+import { UNHEALTHY } from '#lib/apps/status/lines.ts'
 import { UserError } from '#lib/errors.ts'
 import { Docker } from '../../docker/host/docker.ts'
 import { Copies } from './copies.ts'
 
 const LOOK_MS = 100
+/** A `post_start` that takes long says so this often, in the line that a deploy shows. */
+const REMINDER_SECONDS = 20
 /** `docker start` has begun beside `appctl ready`, and has failed without a trace if nothing happens for this long. */
 const START_MS_MAX = 5 * 60_000
 /** Docker's default `stop_grace_period`. */
@@ -50,6 +53,12 @@ export async function runHooks(
   const seconds = Number(service!.container.StopTimeout ?? GRACE_SECONDS)
   const late = kind === 'pre_stop' ? AbortSignal.timeout(seconds * 1000) : undefined
   for (const [at, hook] of hooks.entries()) {
+    let spentSeconds = 0
+    using _ = setInterval(() => {
+      spentSeconds += REMINDER_SECONDS
+      if (kind === 'post_start')
+        write(Buffer.from(`${UNHEALTHY}: post_start ${at + 1} has run for ${spentSeconds} s\n`))
+    }, REMINDER_SECONDS * 1000)
     const status = await exec(docker, socketPath, name, hook, write, late).catch(error => {
       if (late?.aborted)
         throw new UserError(`${kind} ${at + 1} has not ended within the stop_grace_period of ${seconds} s`)

@@ -131,7 +131,11 @@ class AppLogs {
     for (const [at, { name }] of machines.entries())
       for (const unit of begins[at]!.flatMap(({ units }) => units)) this.#format.expect(unit, name)
     const [{ name: app }, { service }] = [this.#app, this.#selection]
-    const lack = this.#app.jobs?.some(({ name }) => name === service) ? 'no lines' : 'no instance'
+    const lack = [...(this.#app.jobs ?? []), ...this.#app.services.filter(({ kind }) => kind === 'job')].some(
+      ({ name }) => name === service,
+    )
+      ? 'no lines'
+      : 'no instance'
     const hasNone =
       placedOf(this.#app, service).length === 0 && begins.flat().every(({ units }) => units.length === 0)
     if (hasNone && this.#unit === undefined)

@@ -11,7 +11,7 @@ import { statusOf } from '../status/status.ts'
 import { nextForJob } from './next.ts'
 import { judgeClaim, withStart } from './orders.ts'
 import { decodeRecord, encodeRecord, NO_RECORD } from './record.ts'
-import { timesAfter } from './times.ts'
+import { timesAfter, timesBetween } from './times.ts'
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000]
 const NOON = Date.parse('2027-01-09T12:00Z')
@@ -209,6 +209,20 @@ t.test('a run is stopped after 24 hours, or after its orlop.timeout', async t =>
     'skipped 23 the run before was still in progress',
   ])
   t.notOk(scene.view.units.has(UNIT))
+  t.strictSame(
+    new Scene()
+      .at(NOON)
+      .begin()
+      .at(NOON + 59 * MINUTE).troubles,
+    [],
+  )
+  t.match(
+    new Scene()
+      .at(NOON)
+      .begin()
+      .at(NOON + HOUR).troubles,
+    ['shop: the job dump may hang'],
+  )
   const short = new Scene('0 * * * *', { labels: { 'orlop.timeout': '5m' } }).at(NOON).begin()
   t.match(short.at(NOON + 5 * MINUTE).record.failure, { status: 124, why: 'it was stopped after 5 min' })
 })
@@ -261,10 +275,17 @@ t.test('a changed schedule counts from now, and a month without a leader makes o
     [scene.at(NOON + 20 * MINUTE).told, scene.record.due],
     [['skipped the schedule has changed'], NOON + 70 * MINUTE],
   )
-  const { told, record } = new Scene('* * * * *').at(NOON + 30 * DAY)
+  const { told, record } = new Scene('* * * * *').at(NOON + 30 * DAY + 0.5)
+  t.equal(record.past[0].times.last, NOON + 30 * DAY - MINUTE)
+  t.strictSame(
+    timesBetween({ cron: '* * 1 * *', zone: 'Asia/Tokyo' }, NOON, NOON + 400 * DAY + 0.5)
+      .slice(-2)
+      .map(time => new Date(time).toJSON()),
+    ['2028-02-01T14:58:00.000Z', '2028-02-01T14:59:00.000Z'],
+  )
   t.strictSame(
     [told, record.run.time],
-    [['missed 43200 it waited for etcd, or a machine to lead'], NOON + 30 * DAY],
+    [['missed 1002 it waited for etcd, or a machine to lead'], NOON + 30 * DAY],
   )
 })
 

@@ -9,15 +9,13 @@ import { type AppState, runUnits, type Unit } from '../rollout/view.ts'
 import { afterAwaited, afterRun, type Scene } from './end.ts'
 import { deployMark, withStart } from './orders.ts'
 import { type JobRecord, NO_RECORD, RUNS_KEPT, without, withPassedOver, withPast } from './record.ts'
-import { timeAfter, timesAfter } from './times.ts'
+import { timeAfter, timesBetween } from './times.ts'
 import { obstacleOf } from './waits.ts'
 
 /** A time that is older than this counts as missed. */
 const LATE_MS_MAX = 2 * 60_000
 /** A run that a person has asked for is given up after this long. */
 const ASKED_MS_MAX = 15 * 60_000
-/** One decision takes no more times, so that a month without a leader does not stall the daemon. */
-const TIMES_MAX = 1_000
 const NO_LEADER = 'etcd, or a machine to lead'
 const OVERLAP = 'the run before was still in progress'
 
@@ -125,9 +123,7 @@ function recounted(
   const { why = 'the schedule has changed', at = now } = record.skips ?? {}
   const from = isSame ? at : now
   const { times, rest } = take(record, from)
-  const counted = withPassedOver(rest, times, 'skipped', why)
-  if (counted.due !== undefined && counted.due <= from) return counted
-  const fresh = without(counted, 'skips', 'heldBy', 'schedule', 'due')
+  const fresh = without(withPassedOver(rest, times, 'skipped', why), 'skips', 'heldBy', 'schedule', 'due')
   if (schedule === undefined) return fresh
   // The clock of another leader may have been ahead of this one's.
   const due = timeAfter(schedule, Math.max(from, fresh.taken ?? from))
@@ -178,10 +174,14 @@ function advanced(
   const { times, rest } = take(record, now)
   const time = times.at(-1)!
   const mayBeLate = schedule.missedFires === 'one' || (time === queued && schedule.concurrency === 'queue')
-  const runs = !(rest.due !== undefined && rest.due <= now) && (mayBeLate || now - time <= LATE_MS_MAX)
-  const passed = withPassedOver(rest, runs ? times.slice(0, -1) : times, 'missed', missedWhy(record))
-  if (runs) return begun(without(passed, 'heldBy'), { time }, app.name, job, now)
-  return rest.due !== undefined && rest.due <= now ? passed : without(passed, 'heldBy')
+  const runs = mayBeLate || now - time <= LATE_MS_MAX
+  const passed = withPassedOver(
+    without(rest, 'heldBy'),
+    runs ? times.slice(0, -1) : times,
+    'missed',
+    missedWhy(record),
+  )
+  return runs ? begun(passed, { time }, app.name, job, now) : passed
 }
 
 function missedWhy({ heldBy = NO_LEADER }: JobRecord): string {
@@ -190,20 +190,13 @@ function missedWhy({ heldBy = NO_LEADER }: JobRecord): string {
 
 /** `take` returns the queued time and those that have come, and the record with `due` beyond them. */
 function take(record: JobRecord, until: number): { times: number[]; rest: JobRecord } {
-  const { queued, schedule } = record
-  let { due, taken } = record
-  const times = queued === undefined ? [] : [queued]
-  const coming = schedule && due !== undefined && due <= until ? timesAfter(schedule, due) : undefined
-  while (coming && due !== undefined && due <= until && times.length < TIMES_MAX) {
-    times.push(due)
-    taken = due
-    due = coming.next().value ?? undefined
-  }
-  const rest = without(record, 'queued', 'due')
-  return {
-    times,
-    rest: { ...rest, ...(due !== undefined && { due }), ...(taken !== undefined && { taken }) },
-  }
+  const { queued, schedule, due } = record
+  const come = schedule && due !== undefined ? timesBetween(schedule, due, until) : []
+  const [times, rest] = [queued === undefined ? come : [queued, ...come], without(record, 'queued')]
+  const taken = come.at(-1)
+  if (taken === undefined) return { times, rest }
+  const next = timeAfter(schedule!, taken)
+  return { times, rest: { ...without(rest, 'due'), taken, ...(next !== undefined && { due: next }) } }
 }
 
 /** The units take turns, so that a late report of one run is not read as the next one's, and logs have few of them. */

@@ -19,7 +19,7 @@ export interface Run {
   /** The time of the schedule. A run that a person has asked for has `askedAt` instead. */
   time?: number
   askedAt?: number
-  /** Set if the entry stands for several times, from `time` to `last`. */
+  /** Set if the entry stands for several times, from `time` to `last`. A count from 1,000 on may be too low. */
   times?: { count: number; last: number }
   unit?: string
   machine?: Home

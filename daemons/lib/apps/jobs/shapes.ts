@@ -19,6 +19,8 @@ export interface JobBody extends Job, Pick<JobRecord, 'askedAt' | 'failure'> {
   image: string
   /** As in `ServiceBody`. */
   root?: string[]
+  /** Its label `orlop.timeout`. */
+  timeoutMs?: number
   /** The next time that gets a run. It is in the past while the job waits. */
   next?: number
   /** The last time that was taken. */

@@ -6,6 +6,7 @@ import type { AppState, FleetView } from '../rollout/view.ts'
 import { spanText } from './end.ts'
 import { type JobRecord, NO_RECORD, type Run } from './record.ts'
 import type { JobBody } from './shapes.ts'
+import { COUNTED_MAX } from './times.ts'
 import { obstacleOf } from './waits.ts'
 
 /** `JobsView` is a machine's copy of the jobs' records. */
@@ -73,7 +74,7 @@ export function outcomeText(
   const span = startedAt === undefined ? '' : spanText((endedAt ?? now) - startedAt)
   return [
     state,
-    times && ` ${times.count} times`,
+    times && ` ${times.count >= COUNTED_MAX ? `${COUNTED_MAX} or more` : times.count} times`,
     machine && ` on ${machine.name}`,
     span && state !== 'lost' && ` ${state === 'running' ? 'for' : 'after'} ${span}`,
     lateMs >= 60_000 && `, begun ${spanText(lateMs)} late`,

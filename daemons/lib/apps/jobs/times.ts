@@ -7,6 +7,8 @@ type When = Pick<Schedule, 'cron' | 'zone'>
 
 /** The 29th of February may be eight years away, and a zone changes its clocks a few times a year. */
 const CLOCK_CHANGES_MAX = 64
+/** Times are counted up to this number, so that a year without a leader does not stall the daemon. */
+export const COUNTED_MAX = 1_000
 
 /**
  * `timesAfter` yields the times of a schedule, in milliseconds since 1970. It ends at once for a date that never comes.
@@ -19,7 +21,7 @@ const CLOCK_CHANGES_MAX = 64
 export function* timesAfter({ cron, zone }: When, after: number): Generator<number> {
   const calendar = new Cron(cron, { utcOffset: 0 })
   const isHourly = cron.split(' ')[1] === '*'
-  for (let from = after, changes = 0; changes < CLOCK_CHANGES_MAX;) {
+  for (let from = Math.floor(after), changes = 0; changes < CLOCK_CHANGES_MAX;) {
     const { offsetMs, repeatsUntil, change } = clockAt(zone, from + 1)
     // An hour that comes twice has its times once. A job of every hour goes on through it.
     if (!isHourly) from = Math.max(from, repeatsUntil - 1)
@@ -41,6 +43,22 @@ export function* timesAfter({ cron, zone }: When, after: number): Generator<numb
 /** `timeAfter` returns the next time of a schedule. */
 export function timeAfter(schedule: When, after: number): number | undefined {
   return timesAfter(schedule, after).next().value ?? undefined
+}
+
+/** `timesBetween` returns `first` and the times up to `last`. Of more than `COUNTED_MAX` it leaves some out, but not the last two. */
+export function timesBetween(schedule: When, first: number, last: number): number[] {
+  const from = (after: number, max: number): number[] => {
+    const times: number[] = []
+    for (const time of timesAfter(schedule, after)) if (time > last || times.push(time) === max) break
+    return times
+  }
+  if (first > last) return []
+  const times = [first, ...from(first, COUNTED_MAX)]
+  if (times.length <= COUNTED_MAX) return times
+  for (let spanMs = 120_000; ; spanMs *= 2) {
+    const newest = from(Math.max(last - spanMs, times.at(-1)!), Number.POSITIVE_INFINITY)
+    if (newest.length >= 2 || last - spanMs <= times.at(-1)!) return [...times, ...newest.slice(-2)]
+  }
 }
 
 /** `isZone` tells whether a name is in the IANA database. Temporal would also take an offset or a date. */

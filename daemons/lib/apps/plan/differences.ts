@@ -25,7 +25,10 @@ const DIFFERENCES: readonly (readonly [string, Applies])[] = [
   ],
   [
     'a health check is first tried after 5 s, and not after its interval',
-    service => hasCheck(service) && !isCheckedEarly(service.container.Healthcheck as HealthCheck | undefined),
+    service =>
+      service.kind !== 'job' &&
+      hasCheck(service) &&
+      !isCheckedEarly(service.container.Healthcheck as HealthCheck | undefined),
   ],
   [
     "the host name is the service's name",

@@ -24,6 +24,7 @@ import {
   type Unit,
   unitsByService,
 } from '../rollout/view.ts'
+import { timeoutOf } from '../rollout/work.ts'
 import type { AppBody, InstanceBody, ServiceBody, WorkBody } from '../shapes.ts'
 import { rootReasons } from '../translate/root.ts'
 import { PORT_CLOSED, UNHEALTHY } from './lines.ts'
@@ -103,10 +104,11 @@ function jobBodies(
   const units = Map.groupBy(runUnits(view, app.name), ({ service }) => service)
   return revision.jobs!.map(job => {
     const service = revision.services.find(({ name }) => name === job.name)!
-    const root = rootReasons(service, revision)
+    const [root, timeoutMs] = [rootReasons(service, revision), timeoutOf(service)]
     return {
       ...jobState(app, job, view, jobs),
       image: service.image.name,
+      ...(timeoutMs !== undefined && { timeoutMs }),
       ...(root.length > 0 && { root }),
       instances: (units.get(job.name) ?? []).flatMap(unit => instancesOf(unit, false, view)),
     }

@@ -122,6 +122,24 @@ t.test('the labels of swarm-cronjob', async t => {
   t.match(translationOf({ job: { labels: { 'swarm.cronjob.enable': 'true' } } }).notes, [
     'counts only in deploy.labels',
   ])
+  const limited = labelled('@daily')
+  Object.assign(limited.deploy.labels, { 'orlop.timeout': '5m', 'swarm.cronjob.query-registry': 'true' })
+  const swarm = translationOf({
+    job: limited,
+    cron: { image: 'crazymax/swarm-cronjob', environment: { TZ: 'Europe/Rome' } },
+  })
+  t.equal(named(swarm.revision, 'job').container.Labels['orlop.timeout'], '5m')
+  t.match(swarm.notes, [
+    'cron is not needed',
+    'looks for no newer one (job)',
+    'begin it with CRON_TZ=Europe/Rome (job)',
+  ])
+  t.match(translationOf({ job: labelled('@daily', { mode: 'global' }) }).refusals, [
+    'It then runs on one machine',
+  ])
+  t.match(translationOf({ job: { deploy: { labels: { 'swarm.cronjob.schedule': '@daily' } } } }).notes, [
+    'does not run at its times',
+  ])
   t.match(translationOf({ web: { deploy: { labels: { colour: 'blue' } } } }).notes, [
     'deploy.labels is ignored',
   ])
@@ -217,6 +235,7 @@ t.test('a key that is refused says what is lost without it', async t => {
     refusalOf({ provider: { type: 'a' } }),
     /Without it nothing creates that service.*Create it yourself/,
   )
+  t.match(refusalOf({ deploy: { mode: 'replicated-job' } }), /Without the key it is a service.*restart: "no"/)
   t.match(refusalOf({ cpu_quota: 1 }), /Without it only cpus limits the processor\. Take it out/)
   t.match(
     refusalOf({ post_stop: [{}] }),

@@ -1,14 +1,23 @@
 // Jobs, in Compose's spelling and by swarm-cronjob's labels: docs/jobs.md.
 
+import { isZone } from '../jobs/times.ts'
 import type { Job } from '../revision.ts'
+import { TIMEOUT_LABEL } from '../rollout/work.ts'
 import { JOBS_MAX } from './containers.ts'
 import { type Context, type Draft, ignored } from './draft.ts'
-import { type Field, isMapping, type Keys, skip } from './field.ts'
+import { type Field, isMapping, type Keys, own, skip } from './field.ts'
 import { readLabelSchedule, readSchedule } from './schedule.ts'
 import { readService, SERVICE_KEYS } from './service-keys.ts'
 
 const LABEL = 'swarm.cronjob'
 const ENABLE = `${LABEL}.enable`
+const SCHEDULE = `${LABEL}.schedule`
+const IGNORED_LABELS: Readonly<Record<string, string>> = {
+  [`${LABEL}.skip-running`]: 'a time is always skipped while a run is in progress',
+  [`${LABEL}.replicas`]: 'a run is one container',
+  [`${LABEL}.query-registry`]: 'a run has the image of the last deploy, and looks for no newer one',
+  [`${LABEL}.registry-auth`]: "the cluster's own logins are used",
+}
 /** The values that Go takes for true. */
 const TRUE = /^(1|t|true)$/i
 
@@ -56,34 +65,61 @@ export function readJobLabels(draft: Draft): void {
   const labels = field.get('deploy').get('labels')
   const pairs = new Map(isMapping(labels.value) ? labels.pairs() : [])
   const isJob = TRUE.test(pairs.get(ENABLE) ?? '')
-  const others = [...pairs.keys()].filter(key => !isJob || ![ENABLE, `${LABEL}.schedule`].includes(key))
-  if (others.some(key => !isJob || !key.startsWith(`${LABEL}.`)))
-    ignored('it is a setting of Swarm')(labels, draft)
-  if (/(^|\/)swarm-cronjob(:|@|$)/.test(draft.image))
-    context.report.note(`${name} is not needed, and finds no Swarm: the cluster runs the jobs itself`)
-  if (!isJob && draft.labels.has(ENABLE))
-    context.report.note(`${name} has no schedule: ${ENABLE} counts only in deploy.labels`)
-  if (!isJob) return
+  const { report } = context
+  if (isScheduler(draft))
+    report.note(`${name} is not needed, and finds no Swarm: the cluster runs the jobs itself`)
+  if (!isJob) {
+    if (draft.labels.has(ENABLE))
+      report.note(`${name} has no schedule: ${ENABLE} counts only in deploy.labels`)
+    if (pairs.has(SCHEDULE)) report.note(`${name} does not run at its times: ${ENABLE} is not "true"`)
+    else if (pairs.size > 0) ignored('it is a setting of Swarm')(labels, draft)
+    return
+  }
 
   if (draft.count !== 0 || draft.isGlobal) {
-    const wayOut = 'Give it deploy.replicas: 0, and no deploy.mode'
+    const wayOut = draft.isGlobal
+      ? 'Give it deploy.replicas: 0 in place of its mode. It then runs on one machine; for work on each, write a global timer unit'
+      : 'Give it deploy.replicas: 0'
     // An earlier release ignored the labels, and such an app keeps deploying.
     if (context.input.running?.services.some(one => one.name === name && one.count > 0))
-      context.report.note(`${name} stays a service, and its schedule is ignored. ${wayOut}`)
+      report.note(`${name} stays a service, and its schedule is ignored. ${wayOut}`)
     else labels.get(ENABLE).refuse(`${name} would run all the time, and not at its times`, wayOut)
     return
   }
-  for (const key of others.filter(one => one.startsWith(`${LABEL}.`)))
-    context.report.noteFor(
-      name,
-      `${key} is ignored: a time gets one container, unless the run before is in progress`,
-    )
+  for (const [key, value] of pairs)
+    if (key === TIMEOUT_LABEL) draft.labels.set(key, value)
+    else if (key !== ENABLE && key !== SCHEDULE)
+      report.noteFor(
+        name,
+        `the label ${key} is ignored: ${own(IGNORED_LABELS, key) ?? 'it is a setting of Swarm'}`,
+      )
   for (const hook of ['pre_start', 'post_start', 'pre_stop'])
     if (!field.get(hook).isEmpty) JOB_KEYS[hook]!(field.get(hook), draft)
   if (!field.get('ports').isEmpty) JOB_KEYS.ports!(field.get('ports'), draft)
   Object.assign(draft, { ports: [], tcpTargets: [], bindings: new Map() })
-  const schedule = readLabelSchedule(labels.get(`${LABEL}.schedule`))
+  const schedule = readLabelSchedule(labels.get(SCHEDULE))
   makeJob(draft, schedule ? { schedule } : {})
+}
+
+function isScheduler({ image }: Draft): boolean {
+  return /(^|\/)swarm-cronjob(:|@|$)/.test(image)
+}
+
+/** swarm-cronjob reads a schedule in the zone of its own `TZ`, and people expect that of a job's. */
+function noteZone(draft: Draft, all: readonly Draft[]): void {
+  const label = draft.field.get('deploy').get('labels').get(SCHEDULE)
+  const entry = draft.field.get('triggers').get('schedule').list()[0]
+  const isSaid = entry ? isMapping(entry.value) && !entry.get('timezone').isEmpty : /TZ=/.test(label.text())
+  const zones = [...all.filter(isScheduler), draft].map(({ field }) =>
+    field.get('environment').get('TZ').text(),
+  )
+  const zone = zones.find(name => isZone(name) && !/UTC$/.test(name))
+  if (isSaid || zone === undefined) return
+  const wayOut = entry ? `add timezone: ${zone}` : `begin it with CRON_TZ=${zone}`
+  draft.context.report.noteFor(
+    draft.name,
+    `a schedule is in UTC, whatever a variable TZ says. For local time, ${wayOut}`,
+  )
 }
 
 /** With no instances, no release runs it as a service, while each keeps its image and its data. */
@@ -103,6 +139,7 @@ export function jobsOf(file: Field, drafts: ReadonlyMap<string, Draft>, { report
       if (drafts.get(name)?.field.place !== field.place)
         field.refuse('a service has this name too', 'Rename one')
   for (const { name, schedule, after = [] } of jobs) {
+    if (schedule !== undefined) noteZone(drafts.get(name)!, [...drafts.values()])
     const closed = after.find(other => drafts.get(other)!.job!.forbidsManual)
     if (closed !== undefined)
       report.note(`${name} cannot be run by hand: it depends on ${closed}, whose manual is false`)

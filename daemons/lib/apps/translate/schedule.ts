@@ -76,7 +76,7 @@ function cronOf(given: readonly string[], field: Field): string | undefined {
   if (words.length === 6 && !/^00?$/.test(words.shift()!))
     return refuse(
       'the first of six fields is the second, which can only be 0',
-      'Run it once a minute at most',
+      'Write five fields, which begin with the minute',
     )
   if (words.length !== 5 || words.join(' ').length > CRON_LENGTH_MAX)
     return refuse('it does not have five fields')

@@ -58,7 +58,14 @@ const RESERVATION_KEYS: Keys<Draft> = {
 }
 
 const DEPLOY_KEYS: Keys<Draft> = {
-  mode: set('isGlobal', field => oneOf(field, 'replicated', 'global') === 'global'),
+  mode: set('isGlobal', field => {
+    if (!field.text().endsWith('-job')) return oneOf(field, 'replicated', 'global') === 'global'
+    field.refuse(
+      "Swarm's jobs are not supported. Without the key it is a service, which is started again after a failure",
+      'For work that runs once, replace it by restart: "no"; for a timed job, by replicas: 0',
+    )
+    return false
+  }),
   replicas: count,
   // `readJobLabels` reads it, when it knows the count.
   labels: skip,
