@@ -50,7 +50,6 @@ export function afterRun(record: JobRecord, scene: Scene): JobRecord | undefined
   // 3. The roll-out takes the unit away, so that nothing writes to data that is being replaced or deleted.
   const cause = stopCause(app?.head, version?.isAtHome !== false)
   if (cause !== undefined) return end('stopped', cause)
-  if (unit !== undefined && unit.desiredState !== 'launched') return end('stopped', 'its unit was stopped')
 
   // 4. A failure before the claim has started nothing.
   if (report !== undefined && stateOn(report) === 'failed') {

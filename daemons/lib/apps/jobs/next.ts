@@ -59,8 +59,8 @@ export function nextForJob(stored: JobRecord | undefined, scene: JobScene): JobD
   if (app === undefined || job === undefined || app.head.phase === 'removing')
     return stored === undefined || record.run !== undefined ? WAIT : { kind: 'forget' }
 
-  // 3. The leader that wrote the run may have died before the launch. A second launch is harmless, thanks to the claim.
-  if (record.run?.state === 'starting' && !view.units.has(record.run.unit))
+  // 3. The leader that wrote the run may have died before or during the launch. A second launch is harmless, thanks to the claim.
+  if (record.run?.state === 'starting' && view.units.get(record.run.unit)?.desiredState !== 'launched')
     return { kind: 'launch', unit: record.run.unit, text: job.service.unit }
 
   const next = recounted(record, job, app, scene) ?? advanced(record, job, app, units, scene)
