@@ -3,6 +3,8 @@
 import t from 'tap'
 import { withAsked, withStart, withStop } from '#lib/apps/jobs/orders.ts'
 import { headForUndeploy } from '#lib/apps/rollout/begin.ts'
+import { claimRun } from '../../daemons/apps/jobs/claim.ts'
+import { JobStore } from '../../daemons/apps/jobs/store.ts'
 import { after, volume } from '../lib/apps/revisions.ts'
 import { blowAtStep, storm } from './jobs-sim/storms.ts'
 import { JobWorld } from './jobs-sim/world.ts'
@@ -48,6 +50,22 @@ t.test(
         t.strictSame(await blowAtStep(step, blow), [], `${blow} at step ${step}`)
   },
 )
+
+t.test('of two machines that claim a run at one moment, one gets it', async t => {
+  const { jobs, world } = await open(t, minutely())
+  for (const host of world.hosts.values()) world.killAppd(host)
+  const unit = 'shop.other.r1@1001.service'
+  await jobs.order('other', record => ({
+    ...record,
+    run: { state: 'starting', time: 1, unit, launchedAt: 1 },
+  }))
+  const claims = ['m1', 'm2'].map(id => {
+    const store = new JobStore({ keys: world.fleet.etcd.connect(id).client.keys, clock: world.fleet.clock })
+    return claimRun(store, { unit, machine: { id, name: id }, token: id }, Date.now, async () => {})
+  })
+  const ends = await world.fleet.pass(Promise.allSettled(claims))
+  t.strictSame(ends.map(({ status }) => status).sort(), ['fulfilled', 'rejected'])
+})
 
 t.test('random faults', async t => {
   t.strictSame((await storm(1)).mistakes, [])

@@ -25,12 +25,12 @@ export const JOBS_LOSSES: readonly Mistake[] = [
   ),
   mistake('the claim is not written', 'apps/jobs/claim', SIM, 'judge(true)', 'judge(false)', 'any step'),
   mistake(
-    'a former leader overwrites the record',
+    'a write of the record has no condition',
     'apps/jobs/store',
     SIM,
     ': { prevIndex: index }',
     ': {}',
-    'any step',
+    'two machines',
   ),
   mistake(
     'a clock that goes back repeats a time',
