@@ -8,6 +8,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { buffer } from 'node:stream/consumers'
 import { pack } from 'tar-stream'
 import type { ContainerRequest, ContainerState, PullEvent } from '../../../daemons/apps/docker/shapes.ts'
+import { answerExec } from './execs.ts'
 import { type Answer, FakeImages, refusal } from './images.ts'
 import { FakeLayers } from './layers.ts'
 
@@ -59,7 +60,7 @@ export class FakeDocker extends EventEmitter {
     string,
     { Mountpoint: string; Labels: Strings | null; Options: Strings | null }
   >()
-  /** The commands that were made for running containers. One prints its words, and ends with the number among them. */
+  /** The commands that were made for running containers. */
   readonly execs: { container: string; Cmd: string[] }[] = []
   /** `NAME SIGNAL` for each signal. */
   readonly signals: string[] = []
@@ -178,7 +179,7 @@ export class FakeDocker extends EventEmitter {
     const [, kind, name = '', verb = ''] = line.split('/')
     const call = `${request.method} ${verb}`.trim()
     if (kind === 'containers' && call === 'GET archive') return await this.#archive(query.get('path')!)
-    if (kind === 'exec') return this.#exec(call, this.execs[Number(name)]!.Cmd)
+    if (kind === 'exec') return answerExec(call, this.execs[Number(name)]!.Cmd)
     if (kind === 'containers') return this.#container(call, name, query, body)
     if (kind === 'networks') return this.#network(call, name, body)
     return kind === 'volumes' ? this.#volume(call, name, body) : refusal(404, 'page not found')
@@ -261,18 +262,6 @@ export class FakeDocker extends EventEmitter {
     if (isRunning) this.end(name, 137)
     this.containers.delete(name)
     return [204]
-  }
-
-  /** A command with the word `hang` never ends. */
-  #exec(call: string, words: string[]): Answer {
-    const Running = words.includes('hang')
-    if (call === 'GET json')
-      return [200, { Running, ExitCode: Running ? null : Number(words.find(Number) ?? 0) }]
-    const frames = words.flatMap((word, at) => {
-      const text = Buffer.from(at === 0 ? word : ` ${word}`)
-      return [Buffer.from([1, 0, 0, 0, 0, 0, text.length >> 8, text.length & 255]), text]
-    })
-    return [200, Buffer.concat(frames)]
   }
 
   #create(name: string, request: Body): Answer {
