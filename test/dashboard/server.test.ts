@@ -190,6 +190,7 @@ t.test("appd tells a machine's facts and the lock's holders, while another machi
     version: '0.1.0',
     memory: { usedBytes: 256_000, totalBytes: 1_024_000 },
     fellBack: { version: '0.2.0', reason: 'r' },
+    knowsJobs: true,
   })
   t.ok(disk.path === '/var' && disk.usedBytes <= disk.totalBytes)
   t.strictSame(await ask('/v1/machines'), {
