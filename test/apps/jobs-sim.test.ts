@@ -252,6 +252,14 @@ t.test(
   },
 )
 
+t.test('an app whose head is merely absent keeps its run and its record', async t => {
+  const { jobs, world, at } = await open(t, minutely(), { ms: 50_000, machines: 1 })
+  await at(0.1)
+  await world.fleet.pass(world.fleet.client.keys.delete('/_orlop/apps/shop/head'))
+  await at(0.5)
+  t.strictSame([jobs.record('tick')?.run?.state, jobs.starts[0].endedAt], ['running', undefined])
+})
+
 t.test('a job that leaves the file finishes its run, and an undeploy ends one', async t => {
   const { jobs, world, at } = await open(t, minutely(), { ms: 50_000, machines: 1 })
   await at(0.1)

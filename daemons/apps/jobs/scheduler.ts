@@ -21,7 +21,7 @@ const STEPS_MAX = 10
 const FAILURE_LINES = 10
 
 export interface SchedulerOptions {
-  store: Pick<AppStore, 'apps' | 'unreadable' | 'onChange'>
+  store: Pick<AppStore, 'apps' | 'unreadable' | 'wasUndeployed' | 'onChange'>
   jobs: JobStore
   fleet: Fleet
   /** It only saves work: each write is conditional, and each run is claimed. */
@@ -96,8 +96,8 @@ export class Scheduler {
     const isKnown = apps !== undefined && view !== undefined && isTrial !== undefined
     if (!isKnown || !isLeading() || store.unreadable().has(appName)) return { kind: 'wait' }
     const app = apps.get(appName)
-    // An app that etcd has lost keeps its units, as its services do.
-    if (app === undefined && record === undefined) return { kind: 'wait' }
+    // An app that etcd has lost keeps its runs and records, as it keeps its services.
+    if (app === undefined && !store.wasUndeployed(appName)) return { kind: 'wait' }
     return nextForJob(record, { app, appName, name, view, isTrial, now: now() })
   }
 

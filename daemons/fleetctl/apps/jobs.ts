@@ -1,4 +1,4 @@
-// What `fleetctl apps` prints about jobs.
+// `fleetctl apps` prints these lines about jobs.
 
 import type { JobBody } from '#lib/apps/jobs/shapes.ts'
 import { nextText, outcomeText, runName, scheduleText } from '#lib/apps/jobs/status.ts'

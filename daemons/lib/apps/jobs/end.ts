@@ -22,7 +22,7 @@ const STATUS_MS_MAX = 10_000
 const TIMED_OUT = 124
 
 export interface Scene {
-  /** Undefined if the app is gone. */
+  /** Undefined if the app has been undeployed. */
   app: AppState | undefined
   view: FleetView
   /** By the wall clock. */

@@ -1,4 +1,4 @@
-// What test/apps/jobs-sim.test.ts cannot wait for, or does not simulate.
+// These cases take too long for test/apps/jobs-sim.test.ts, or are not simulated there.
 
 import t from 'tap'
 import { revisionOf, volume } from '../../../../test/lib/apps/revisions.ts'

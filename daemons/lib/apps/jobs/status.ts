@@ -1,4 +1,4 @@
-// What people are told about jobs.
+// These functions describe jobs and their runs for people.
 
 import { clockText } from '../../text/words.ts'
 import type { Job, Schedule } from '../revision.ts'

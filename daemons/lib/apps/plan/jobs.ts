@@ -1,4 +1,4 @@
-// What a plan must ask the machines about jobs and hooks.
+// A plan checks jobs and hooks against the facts of the machines.
 
 import { timeAfter } from '../jobs/times.ts'
 import type { MachineFacts } from '../machines.ts'
