@@ -41,7 +41,7 @@ export class JobWorld {
   readonly skews = new Map<string, number>()
   /** It is called before each write of an appd, to a job's record or to fleet. */
   onStep: (host: Host) => void = () => {}
-  /** How long a container runs, and its exit status. */
+  /** Gives the length of a run, and its exit status. */
   behaviour: (job: string) => { ms: number; status: number } = () => ({ ms: 5_000, status: 0 })
   isTrial = false
   readonly #stores = new Map<string, { jobs: JobStore; signal: AbortSignal; isLeading(): boolean }>()
