@@ -5,6 +5,7 @@ import type { Extension } from '../../../update-engine/extensions/document.ts'
 import type { VerityParameters } from '../../../update-engine/slots/verity.ts'
 import type { Contents } from '../../refresh/compare.ts'
 import type { Look, LookWish } from '../../refresh/host/look.ts'
+import type { Warning } from '../../refresh/warnings.ts'
 
 /** `Job` is the builder's input. It runs in a folder with the cluster's `keys/` and `image/`. */
 export interface Job {
@@ -28,6 +29,8 @@ export interface Job {
 /** `Parts` is the content of `PARTS_FILE`. */
 export interface Parts {
   look: Look
+  /** What the build has tolerated. Their keys begin with `build-`. */
+  warnings?: Warning[]
   /** Absent if nothing was built. */
   slot?: {
     /** A hash of the system and its extensions. */

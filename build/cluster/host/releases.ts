@@ -14,6 +14,7 @@ import { sweep } from '../../fs/host/output.ts'
 import type { Contents } from '../../refresh/compare.ts'
 import { contentsFiles, readContents } from '../../refresh/host/contents.ts'
 import { type Look, type LookWish, lookLines } from '../../refresh/host/look.ts'
+import type { Warning } from '../../refresh/warnings.ts'
 import { changesFolder, compareIds } from '../../release/changes.ts'
 import { publishRoots, readChannel, readReleases } from '../../release/host/folder.ts'
 import { beginKeys, changeKeys } from '../../release/host/keeper.ts'
@@ -23,20 +24,19 @@ import { type Publisher, publishChannels } from '../../release/host/publish.ts'
 import { makeRelease, planRelease } from '../../release/host/release.ts'
 import { encodeKeyFile } from '../../release/keyfile.ts'
 import { CHANNEL_DAYS_MAX } from '../../release/next-channel.ts'
-import { DISC_FILE, type Job, KIT_FILES, PARTS_FILE, type Parts } from '../builder/job.ts'
+import { DISC_FILE, type Job, PARTS_FILE, type Parts } from '../builder/job.ts'
 import type { Settings } from '../settings.ts'
 import { nextVersion } from '../versions.ts'
 import type { Builder } from './builders.ts'
 import type { Folder } from './folder.ts'
 import { adoptFormerRoots, lackOf, makeRootKey, openRoles, ROOT_DAYS, revokedReleases } from './keyring.ts'
+import { keepKit, systemIn, withKeptWarnings } from './kit.ts'
 
 export const CHANNEL = 'stable'
 const PARTS_PREFIX = '.parts-'
 /** It has the version of a release that is not offered yet. */
 const DRAFT_FILE = '.draft'
 const CHANGES_KEPT = 16
-/** It has the hash of the release's system. */
-const SYSTEM_FILE = 'system'
 
 /** `kitFolder` returns the place of a release's `KIT_FILES`, beside the folders that machines read. */
 export function kitFolder(version: string): string {
@@ -54,6 +54,8 @@ export interface MakeWish {
   packages?: Job['packages']
   /** Versions that are taken, besides those of the releases here. */
   taken?: readonly string[]
+  /** Gets the build's warnings, once: also if there are none, or the system is the same. */
+  onWarnings?: (warnings: Warning[]) => void
 }
 
 /** `Releases` are a cluster's signing keys and releases on this computer. The update server has the releases that count. */
@@ -129,7 +131,10 @@ export class Releases {
    *
    * @returns its version, or that of the last one
    */
-  async make(builder: Builder, { isQuick, packages = {}, taken = [] }: MakeWish): Promise<string> {
+  async make(
+    builder: Builder,
+    { isQuick, packages = {}, taken = [], onWarnings }: MakeWish,
+  ): Promise<string> {
     const publisher = await this.unlock()
     await this.dropDraft()
     const before = (await this.versions()).at(-1)
@@ -139,19 +144,19 @@ export class Releases {
     const contents = await this.contentsOf(before)
     // A release that is lost may be above the last one here, which machines would then never take.
     const last = before &&
-      before === highest && { version: before, system: await this.#systemOf(before), contents }
+      before === highest && { version: before, system: await systemIn(this.#kit(before)), contents }
     const wish =
       'contents' in packages ? packages : { baseline: contents, isFirst: highest === undefined, ...packages }
     const job = { version, isQuick, packages: wish, last: last || undefined }
-    return await this.#build(builder, job, async ({ slot, look }, at) => {
+    return await this.#build(builder, job, async ({ slot, look, warnings: found = [] }, at) => {
       if (wish !== packages) for (const line of lookLines(look)) this.#progress.note(line)
+      const warnings = slot ? found : await withKeptWarnings(this.#kit(before!), found)
+      for (const { what, why } of warnings) this.#progress.note(`${what}: ${why}`)
+      onWarnings?.(warnings)
       if (slot === undefined) return before!
       await replaceFile(join(this.path, DRAFT_FILE), version)
       // The release's own folder comes last, and says that all is there.
-      const kit = join(this.path, kitFolder(version))
-      await mkdir(kit, { recursive: true })
-      for (const name of KIT_FILES) await replaceFile(join(kit, name), await readFile(at(name)))
-      await replaceFile(join(kit, SYSTEM_FILE), slot.system)
+      await keepKit(this.#kit(version), at, slot.system, warnings)
       const bytesOf = async (name: string) => ({ kind: 'bytes' as const, bytes: await readFile(at(name)) })
       const parts = {
         ...slot,
@@ -190,7 +195,7 @@ export class Releases {
     const contents = await this.contentsOf(job.version)
     const packages = contents ? { contents, changes: [], notes: '', warnings: [] } : { isLocked: true }
     await this.#build(builder, { ...job, packages }, async ({ slot }, at) => {
-      if (slot?.system !== (await this.#systemOf(job.version)))
+      if (slot?.system !== (await systemIn(this.#kit(job.version))))
         throw new UserError(
           `this computer builds another system than release ${job.version}`,
           'run `orlop cluster update` first',
@@ -312,8 +317,8 @@ export class Releases {
     return await openRoles(this.#places, roles, this.#passphrases)
   }
 
-  #systemOf(version: string): Promise<string> {
-    return readFile(join(this.path, kitFolder(version), SYSTEM_FILE), 'utf8')
+  #kit(version: string): string {
+    return join(this.path, kitFolder(version))
   }
 
   async #build<T>(
