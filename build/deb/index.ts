@@ -60,10 +60,8 @@ export class PackageIndex {
       const isTaken = takes === undefined || takes(name)
       const isTakenApart = takes?.(`${name}/${suite}`) === true
       if (!isTaken && !isTakenApart) continue
-      const isAvoided = this.#avoided.some(
-        item => item.version === version && folderOf(item.path) === folderOf(field(stanza, 'Filename') ?? ''),
-      )
-      if (isAvoided) continue
+      if (this.#avoided.length > 0 && this.avoids({ version, path: field(stanza, 'Filename') ?? '' }))
+        continue
       const entry = { suite, version, text: stanza }
       if (isTakenApart) this.#keepNewest(`${name}/${suite}`, entry)
       if (!isTaken || !this.#keepNewest(name, entry)) continue
@@ -71,6 +69,11 @@ export class PackageIndex {
         this.#providers.getOrInsert(provided.name, new Set()).add(name)
       }
     }
+  }
+
+  /** Whether a package is one of those to leave out. */
+  avoids({ version, path }: Pick<Candidate, 'version' | 'path'>): boolean {
+    return this.#avoided.some(item => item.version === version && folderOf(item.path) === folderOf(path))
   }
 
   #keepNewest(name: string, entry: Entry): boolean {
@@ -102,6 +105,12 @@ export class PackageIndex {
     if (known !== undefined) this.#parsed.set(item.name, { ...known, ...item })
   }
 
+  /** Takes a package in place of the one that the suites offer under its name. Undefined takes that back. */
+  replace(name: string, candidate: Candidate | undefined): void {
+    if (candidate === undefined) this.#parsed.delete(name)
+    else this.#parsed.set(name, candidate)
+  }
+
   /** The packages whose newest version provides a virtual package, by name. */
   providers(name: string): Candidate[] {
     const names = [...(this.#providers.get(name) ?? [])].sort()
@@ -114,6 +123,19 @@ export class PackageIndex {
   get size(): number {
     return this.#stanzas.size
   }
+}
+
+/** `stanzasOf` returns the stanzas of some packages from an index that comes in pieces, and keeps nothing else of it. */
+export async function stanzasOf(pieces: AsyncIterable<string>, names: readonly string[]): Promise<string> {
+  const isNamed = (stanza: string) => names.includes(field(stanza, 'Package') ?? '')
+  const found: string[] = []
+  let rest = ''
+  for await (const piece of pieces) {
+    const stanzas = (rest + piece).split('\n\n')
+    rest = stanzas.pop()!
+    found.push(...stanzas.filter(isNamed))
+  }
+  return [...found, ...[rest].filter(isNamed)].join('\n\n')
 }
 
 /** The pool has one folder for each source package. */

@@ -1,6 +1,7 @@
 import { ARCHS, type Arch, archSuffix, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { parseJson } from '#lib/text/json.ts'
+import { parseDependencies } from './dependency.ts'
 import { type Request, requestHash } from './request.ts'
 
 export interface LockedPackage {
@@ -17,6 +18,8 @@ export interface LockedPackage {
   path: string
   /** Date of the index that had it, if that is not the suite's: an extension may be locked later than the image. */
   date?: number
+  /** Its Depends, if its suite is optional: it may have to stay when no index lists it any more. */
+  needs?: string
 }
 
 /** A release of the Node project. It counts only while it is above the pinned npm package, in the same major line. */
@@ -32,7 +35,7 @@ export interface Lock {
   version: 1
   /** Absent: the default. */
   architecture?: Arch
-  /** Date of the newest index, seconds since the epoch; also the SOURCE_DATE_EPOCH of what is built. */
+  /** Date of the newest index that is not optional, seconds since the epoch; also the SOURCE_DATE_EPOCH of what is built. */
   date: number
   /** Identifies the request that was resolved; see `requestHash`. */
   request: string
@@ -59,7 +62,7 @@ export const NON_FREE_FIRMWARE = 'non-free-firmware'
 const HINT = 'run `npm run orlop -- lock` to regenerate it'
 /** The year 10000, where the snapshot service's form of a date ends. */
 const DATE_MAX = 253_402_300_800
-const PACKAGE_FIELDS: Record<Exclude<keyof LockedPackage, 'date'>, RegExp> = {
+const PACKAGE_FIELDS: Record<Exclude<keyof LockedPackage, 'date' | 'needs'>, RegExp> = {
   name: /^[a-z0-9][a-z0-9+.-]+(\/[a-z][a-z0-9-]*)?$/,
   version: /^[A-Za-z0-9.+:~-]+$/,
   architecture: /^(all|[a-z0-9-]+)$/,
@@ -111,6 +114,8 @@ export function parseLock(text: string, fileName: string): Lock {
     if (!lock.suites.some(suite => suite.name === item.suite))
       throw bad(`package ${item.name}: no suite ${item.suite}`)
     if (item.date !== undefined && !isDate(item.date)) throw bad(`package ${item.name}: invalid date`)
+    if (item.needs !== undefined && !isDependencies(item.needs))
+      throw bad(`package ${item.name}: needs is ${JSON.stringify(item.needs)}`)
     if (names.has(item.name)) throw bad(`package ${item.name} is listed twice`)
     names.add(item.name)
   }
@@ -149,6 +154,16 @@ function isLockedNode(node: LockedNode | null): boolean {
   )
 }
 
+function isDependencies(text: unknown): boolean {
+  if (typeof text !== 'string') return false
+  try {
+    parseDependencies(text)
+    return true
+  } catch {
+    return false
+  }
+}
+
 function isDate(seconds: number): boolean {
   return Number.isSafeInteger(seconds) && seconds > 0 && seconds < DATE_MAX
 }
@@ -180,16 +195,16 @@ export function unknownKeys(lock: Lock): string[] {
     ...others(lock.node ?? {}, ['version', 'sha256'], 'node.'),
     ...lock.suites.flatMap((suite, at) => others(suite, ['name', 'archive', 'date'], `suites[${at}].`)),
     ...lock.packages.flatMap((item, at) =>
-      others(item, [...Object.keys(PACKAGE_FIELDS), 'date'], `packages[${at}].`),
+      others(item, [...Object.keys(PACKAGE_FIELDS), 'date', 'needs'], `packages[${at}].`),
     ),
   ]
 }
 
 /** Makes the lock's entry of a package that an archive offers. */
 export function lockedOf(offered: LockedPackage): LockedPackage {
-  const { name, version, architecture, size, sha256, suite, path, date } = offered
+  const { name, version, architecture, size, sha256, suite, path, date, needs } = offered
   const item = { name, version, architecture, size, sha256, suite, path }
-  return date === undefined ? item : { ...item, date }
+  return { ...item, ...(date !== undefined && { date }), ...(needs !== undefined && { needs }) }
 }
 
 /** The text of a lock file: one package a line and everything sorted, so that a change reads well in a diff. */

@@ -14,12 +14,14 @@ export interface Request {
 
 /** A part of an archive, such as suite `trixie`, component `main`. */
 export interface SuiteRequest {
-  /** Name below `dists/`, which is also the codename that its Release file must carry. */
+  /** Name below `dists/`. Its Release file must carry it as its codename, or as its suite, as that of `testing` does. */
   name: string
   archive: 'main' | 'security'
   components: string[]
   /** Only these come from it, and from no other suite; empty: all that it has. */
   packages: string[]
+  /** A mirror may lack it. Its packages are taken only where they are newer, so the other suites keep theirs. */
+  optional?: true
 }
 
 /** Packages for one purpose. Two groups may share packages; each is complete in itself. */
@@ -70,7 +72,10 @@ export function parseRequest(text: string, fileName: string, arch: Arch = DEFAUL
  * `takenFrom` says which packages are taken from a suite, by name: those that a suite has to itself come from it alone.
  */
 export function takenFrom(suite: SuiteRequest, suites: readonly SuiteRequest[]): (name: string) => boolean {
-  const owners = new Map(suites.flatMap(owner => owner.packages.map(name => [name, owner.name] as const)))
+  if (suite.optional && suite.packages.length > 0) return name => suite.packages.includes(name)
+  const owners = new Map(
+    suites.flatMap(owner => (owner.optional ? [] : owner.packages.map(name => [name, owner.name] as const))),
+  )
   return name => (owners.get(name) ?? (suite.packages.length === 0 ? suite.name : undefined)) === suite.name
 }
 
@@ -90,12 +95,15 @@ export function requestHash(request: Request): string {
 }
 
 function parseSuite(reader: Reader, data: unknown, path: string): SuiteRequest {
-  const { name, archive, components, packages } = reader.record(data, path, [
+  const { name, archive, components, packages, optional } = reader.record(data, path, [
     'name',
     'archive',
     'components',
     'packages',
+    'optional',
   ])
+  if (optional !== undefined && typeof optional !== 'boolean')
+    throw reader.error(`${path}.optional`, 'must be true or false')
   if (archive !== 'main' && archive !== 'security')
     throw reader.error(`${path}.archive`, 'must be "main" or "security"')
   return {
@@ -103,6 +111,7 @@ function parseSuite(reader: Reader, data: unknown, path: string): SuiteRequest {
     archive,
     components: reader.strings(components, `${path}.components`, SUITE_NAME),
     packages: reader.strings(packages ?? [], `${path}.packages`, PACKAGE_NAME),
+    ...(optional && { optional }),
   }
 }
 

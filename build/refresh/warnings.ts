@@ -1,4 +1,5 @@
 import type { Report } from '#lib/fixes/report.ts'
+import type { Lag } from '../deb/optional.ts'
 import { nodeEndOfSupport } from '../node/versions.ts'
 import { DAY_MS, timeText } from '../release/time.ts'
 import type { Contents } from './compare.ts'
@@ -33,4 +34,35 @@ export function warningsOn(contents: Contents, nowMs: number): Warning[] {
   const what = `Debian's mirror has had nothing new since ${timeText(lock.date * 1000).slice(0, 10)}`
   const why = 'It may have stopped, and then hides fixes. Check it, and this clock.'
   return [{ key: 'stale-mirror', what, why }, ...warnings]
+}
+
+/** `warningsOnLag` says what it costs that an optional suite does not deliver. */
+export function warningsOnLag({ suite, kind, why, packages }: Lag): Warning[] {
+  const isUpdates = suite.endsWith('-updates')
+  // Many mirrors have never had this suite, and each point release brings what it had.
+  if (isUpdates && kind === 'absent') return []
+  const key = `suite-${suite}`
+  const cure =
+    kind === 'unfit' ? 'Other fixes go on' : `Other fixes go on; use a mirror that keeps ${suite} up to date`
+  if (isUpdates)
+    return [
+      {
+        key,
+        what: `Debian's ${suite} is not read`,
+        why: `Its corrections wait for the next point release. ${cure}. The cause: ${why}`,
+      },
+    ]
+  const names = packages.map(({ name }) => name).join(', ')
+  const costs = packages.map(({ name, version, suite: from }) =>
+    from === suite
+      ? `${name} is held at ${version}, and gets no fixes.`
+      : `${name} ${version} of ${from} is used, which gets fixes late or never.`,
+  )
+  return [
+    {
+      key,
+      what: `The fixes of ${names} from Debian's ${suite} do not arrive`,
+      why: `${costs.join(' ')} ${cure}. The cause: ${why}`,
+    },
+  ]
 }

@@ -49,7 +49,12 @@ async function renewLock(folder: string): Promise<void> {
   // The release is built with today's Node too, which needs this library.
   groups.root = [...new Set([...groups.root!, 'libatomic1'])].sort()
   const wanted = new Set(Object.values(groups).flat())
-  const packages = now.packages.filter(({ name }) => wanted.has(name))
+  // Its runc is that of Debian's stable release, which today's lock has beside the one of `testing`.
+  const runc = { ...now.packages.find(({ name }) => name.startsWith('runc/'))!, name: 'runc' }
+  const isStable = !then.suites.some(({ name }) => name === 'testing')
+  const packages = now.packages
+    .filter(({ name }) => wanted.has(name))
+    .map(item => (isStable && item.name === 'runc' ? runc : item))
   await writeFile(
     join(folder, LOCK),
     JSON.stringify({ ...then, date: now.date, suites: now.suites, groups, packages }),

@@ -17,7 +17,7 @@ export interface Release {
 }
 
 export interface ReleaseTrust {
-  /** The expected suite. */
+  /** The expected suite: a codename, or a name that moves from one release to the next, such as `testing`. */
   codename: string
   keys: Key[]
   /** Seconds since the epoch. */
@@ -53,7 +53,7 @@ export async function openRelease(inRelease: string, name: string, trust: Releas
   const text = await verifiedText(inRelease, name, trust)
   const stanza = parseStanzas(text)[0] ?? new Map<string, string>()
   const codename = stanza.get('codename') ?? ''
-  if (codename !== trust.codename) {
+  if (codename !== trust.codename && stanza.get('suite') !== trust.codename) {
     throw new UserError(
       `${name}: is the index of '${codename}', not of '${trust.codename}'`,
       'check the mirror',

@@ -1,6 +1,3 @@
-import { createHash } from 'node:crypto'
-import { readFile, rm, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import type { Key } from 'openpgp'
 import { archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
@@ -9,12 +6,12 @@ import type { Cache } from '../../cache/host/cache.ts'
 import { type ExtensionRequest, lockExtensions } from '../extensions.ts'
 import { PackageIndex } from '../index.ts'
 import { type Lock, type LockedPackage, lockedOf, NON_FREE_FIRMWARE } from '../lock.ts'
-import type { Mirrors } from '../mirrors.ts'
+import { type Mirrors, withoutPassword } from '../mirrors.ts'
+import { describeLag, type Lag, type Offer, takeOffer, withNeeds } from '../optional.ts'
 import { type Request, requestHash, type SuiteRequest, takenFrom } from '../request.ts'
 import { resolveGroup } from '../resolve.ts'
-import { unxz } from './compression.ts'
-import { openRelease, type Release } from './release.ts'
-import { NotFoundError, Transport } from './transport.ts'
+import { loadSuite, namedIn, SuiteGoneError } from './suite.ts'
+import { Transport } from './transport.ts'
 
 export interface RelockContext {
   request: Request
@@ -36,6 +33,12 @@ export interface RelockContext {
   extensions?: ReadonlyMap<string, ExtensionRequest>
   /** Packages that the indexes list and the mirror lacks. */
   avoided?: readonly LockedPackage[]
+  /** The locks whose packages stay while their optional suite does not deliver. By default, the previous one. */
+  earlier?: readonly Lock[]
+  /** Whether such a package can still be fetched. Without it, it stays in any case. */
+  canFetch?(item: LockedPackage, suites: Lock['suites']): Promise<boolean>
+  /** Hears of each optional suite that does not deliver. Without it, that is a note. */
+  onLag?(lag: Lag): void
 }
 
 /**
@@ -54,17 +57,27 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
     const loaded = await Promise.allSettled(request.suites.map(suite => loadSuite(suite, transport, context)))
     // Results are handled in the order of the request, whichever finished first.
     const gone = new Set<string>()
+    const offers: Offer[] = []
     for (const [at, result] of loaded.entries()) {
-      if (result.status === 'rejected') {
-        const kept = keptSuite(request.suites[at]!, result.reason, context)
-        suites.push(kept)
-        gone.add(kept.name)
-        continue
+      const suite = request.suites[at]!
+      if (result.status === 'fulfilled') {
+        const isOffer = suite.optional && suite.packages.length > 0
+        const target = isOffer ? new PackageIndex(context.avoided) : index
+        addSuite(target, suite, result.value.texts, context)
+        suites.push({ name: suite.name, archive: suite.archive, date: result.value.release.date })
+        if (isOffer) offers.push({ suite, found: { kind: 'index', index: target } })
+      } else if (suite.optional) {
+        offers.push({ suite, found: failureOf(result.reason) })
+        const before = earlierOf(context)
+          .flatMap(lock => lock.suites)
+          .find(({ name }) => name === suite.name)
+        if (before !== undefined) suites.push(before)
+      } else {
+        suites.push(keptSuite(suite, result.reason, context))
+        gone.add(suite.name)
       }
-      const { suite, release, texts } = result.value
-      addSuite(index, suite, texts, context)
-      suites.push({ name: suite.name, archive: suite.archive, date: release.date })
     }
+    await takeOffers(index, offers, context)
     const groups: Lock['groups'] = {}
     const packages = new Map<string, LockedPackage>()
     for (const [name, group] of Object.entries(request.groups)) {
@@ -84,16 +97,20 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
         packages.set(item.name, item)
     task.end(`${packages.size} of ${index.size} packages`)
     const architecture = archCalled(request.architecture) ?? DEFAULT_ARCH
+    // A mirror may drop an optional suite, or keep only that one fresh. Neither may move the date.
+    const dated = suites.filter(
+      one => !request.suites.some(({ name, optional }) => optional && name === one.name),
+    )
     const lock: Lock = {
       version: 1,
       ...(architecture === DEFAULT_ARCH ? {} : { architecture }),
-      date: Math.max(...suites.map(suite => suite.date)),
+      date: Math.max(...dated.map(suite => suite.date)),
       request: requestHash(request),
       suites,
       groups,
       packages: [...packages.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
     }
-    return lockExtensions(lock, index, context.extensions ?? new Map(), request)
+    return withNeeds(lockExtensions(lock, index, context.extensions ?? new Map(), request), index, request)
   } finally {
     if (context.transport === undefined) transport.close()
   }
@@ -114,7 +131,14 @@ export async function extendLock(lock: Lock, context: RelockContext): Promise<Lo
     for (const suite of request.suites) {
       // Such a suite serves a few packages that no extension is made of.
       if (suite.packages.length > 0) continue
-      const { texts, release } = await loadSuite(suite, transport, context, NON_FREE_FIRMWARE)
+      const loaded = await loadSuite(suite, transport, context, NON_FREE_FIRMWARE).catch((error: unknown) => {
+        if (!suite.optional) throw error
+        progress.note(describeLag({ suite: suite.name, ...failureOf(error), packages: [] }))
+      })
+      // The lock has no date for a suite that the mirror lacked at that time.
+      if (loaded === undefined || (suite.optional && !lock.suites.some(({ name }) => name === suite.name)))
+        continue
+      const { texts, release } = loaded
       if (lock.suites.some(({ name, date }) => name === suite.name && date !== release.date))
         dates.set(suite.name, release.date)
       addSuite(index, suite, texts, context)
@@ -134,16 +158,55 @@ export async function extendLock(lock: Lock, context: RelockContext): Promise<Lo
   }
 }
 
+/** An index that cannot be fetched or verified is not used. For an optional suite that costs only its own fixes. */
+function failureOf(reason: unknown): { kind: 'absent' | 'unusable'; why: string } {
+  if (!(reason instanceof UserError)) throw reason
+  return {
+    kind: reason instanceof SuiteGoneError ? 'absent' : 'unusable',
+    why: withoutPassword(reason.message),
+  }
+}
+
+function earlierOf({ earlier, previous }: RelockContext): readonly Lock[] {
+  return earlier ?? (previous === undefined ? [] : [previous])
+}
+
+async function takeOffers(
+  index: PackageIndex,
+  offers: readonly Offer[],
+  context: RelockContext,
+): Promise<void> {
+  const { request, canFetch, progress } = context
+  for (const offer of offers) {
+    const { name, archive } = offer.suite
+    // The snapshot service finds a package by the date of an index that listed it.
+    const locked = earlierOf(context).flatMap(({ suites, packages }) => {
+      const date = suites.find(suite => suite.name === name)?.date
+      return date === undefined
+        ? []
+        : packages.filter(item => item.suite === name).map(item => ({ date, ...item }))
+    })
+    const lag = await takeOffer(index, offer, {
+      request,
+      locked,
+      canFetch: async item => (await canFetch?.(item, [{ name, archive, date: item.date! }])) ?? true,
+    })
+    if (lag === undefined) continue
+    if (context.onLag === undefined) progress.note(describeLag(lag))
+    else context.onLag(lag)
+  }
+}
+
 /** Software that is not free comes only by its own name, never as a dependency. */
 function addSuite(
   index: PackageIndex,
   suite: SuiteRequest,
   texts: ReadonlyMap<string, string>,
-  { request, extensions }: RelockContext,
+  context: RelockContext,
 ): void {
+  const { request } = context
   const takes = takenFrom(suite, request.suites)
-  const lists = [...Object.values(request.groups), ...(extensions?.values() ?? [])]
-  const named = new Set(lists.flatMap(({ wanted }) => wanted))
+  const named = namedIn(context)
   for (const [component, text] of texts) {
     const isOpen = component !== NON_FREE_FIRMWARE
     index.add(suite.name, text, request.architecture, name =>
@@ -162,112 +225,4 @@ function keptSuite(suite: SuiteRequest, reason: unknown, context: RelockContext)
   if (!(reason instanceof SuiteGoneError) || suite.packages.length === 0 || before === undefined) throw reason
   context.progress.note(`${reason.message}; ${suite.packages.join(', ')} stay as they are locked`)
   return before
-}
-
-/** The mirror has no such suite. */
-class SuiteGoneError extends UserError {}
-
-/** The mirror carries only some components of a suite. */
-class ComponentGoneError extends UserError {}
-
-/** @param optional a component that the mirror may lack */
-async function loadSuite(
-  suite: SuiteRequest,
-  transport: Transport,
-  context: RelockContext,
-  optional?: string,
-): Promise<{ suite: SuiteRequest; release: Release; texts: Map<string, string> }> {
-  const base = `${context.mirrors[suite.archive]}/dists/${suite.name}`
-  const url = `${base}/InRelease`
-  const inRelease = await transport.read(url, context.signal).catch(error => {
-    if (!(error instanceof NotFoundError)) throw error
-    throw new SuiteGoneError(
-      `${url}: not found`,
-      'check the mirror: its base URL is the folder that holds dists/ and pool/',
-    )
-  })
-  const release = await openRelease(inRelease.toString('utf8'), url, {
-    codename: suite.name,
-    keys: context.keys,
-    now: context.now ?? Math.floor(Date.now() / 1000),
-    acceptExpired: context.acceptExpired ?? false,
-  })
-  const texts = new Map<string, string>()
-  for (const component of suite.components) {
-    const path = `${component}/binary-${context.request.architecture}/Packages.xz`
-    try {
-      texts.set(component, await loadIndex(base, path, release, transport, context))
-    } catch (error) {
-      if (!(error instanceof ComponentGoneError) || component !== optional) throw error
-      context.progress.note(error.message)
-    }
-  }
-  return { suite, release, texts }
-}
-
-/** An index by its hash: from the cache, else from the mirror. */
-async function loadIndex(
-  base: string,
-  path: string,
-  release: Release,
-  transport: Transport,
-  context: RelockContext,
-): Promise<string> {
-  const expected = release.files.get(path)
-  if (expected === undefined)
-    throw missingIndex(
-      base,
-      path,
-      new UserError(`${base}/InRelease: lists no ${path}`, 'check suites in the request'),
-    )
-  const { cache } = context
-  // A cached index that is missing, unreadable or damaged is fetched again.
-  const kept = await readFile(cache.path('indexes', expected.sha256)).catch(() => undefined)
-  if (kept !== undefined && sha256(kept) === expected.sha256) return (await unxz(kept)).toString('utf8')
-  await rm(cache.path('indexes', expected.sha256), { force: true })
-  const bytes = await fetchIndex(base, path, expected.sha256, release.byHash, transport, context.signal)
-  const found = sha256(bytes)
-  if (found !== expected.sha256) {
-    throw new UserError(
-      `${base}/${path}: its SHA-256 is ${found}, the signed index says ${expected.sha256}`,
-      'the mirror may be half updated: try again later, or use another mirror',
-    )
-  }
-  await cache.entry('indexes', expected.sha256, target => writeFile(target, bytes))
-  return (await unxz(bytes)).toString('utf8')
-}
-
-/** Mirrors that copy only `main` are common. */
-function missingIndex(base: string, path: string, otherwise: UserError): UserError {
-  if (!path.startsWith(`${NON_FREE_FIRMWARE}/`)) return otherwise
-  return new ComponentGoneError(
-    `${base}: the mirror lacks the component ${NON_FREE_FIRMWARE}, which has the firmware of network cards`,
-    'add it to the mirror, or name another with ORLOP_DEBIAN_MIRROR and ORLOP_DEBIAN_SECURITY_MIRROR',
-  )
-}
-
-function sha256(bytes: Uint8Array): string {
-  return createHash('sha256').update(bytes).digest('hex')
-}
-
-async function fetchIndex(
-  base: string,
-  path: string,
-  hash: string,
-  byHash: boolean,
-  transport: Transport,
-  signal: AbortSignal | undefined,
-): Promise<Buffer> {
-  if (byHash) {
-    try {
-      return await transport.read(`${base}/${join(path, '..', 'by-hash', 'SHA256', hash)}`, signal)
-    } catch (error) {
-      if (!(error instanceof NotFoundError)) throw error // not every mirror has them
-    }
-  }
-  return await transport.read(`${base}/${path}`, signal).catch(error => {
-    if (error instanceof NotFoundError)
-      throw missingIndex(base, path, new UserError(error.message, 'check the mirror'))
-    throw error
-  })
 }

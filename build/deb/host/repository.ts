@@ -25,7 +25,9 @@ import {
 } from '../lock.ts'
 import type { Mirrors } from '../mirrors.ts'
 import { parseRequest, type Request } from '../request.ts'
+import { snapshotService } from '../snapshot.ts'
 import { findMirrors } from './apt.ts'
+import { fetchPackages, SupersededError } from './fetch.ts'
 import { REQUEST, readKeyFolder } from './keys.ts'
 import { extendLock, makeLock, type RelockContext } from './relock.ts'
 
@@ -191,16 +193,30 @@ export async function relockContext(root: string, context: RefreshContext): Prom
   const { folder = ownFolder(root) } = context
   const hasKeys =
     folder !== root && (await namesIn(join(folder, 'image/keys'))).some(one => one.endsWith('.asc'))
+  const request = await readBaseRequest(root, context.arch)
+  const keys = [...(await readKeyFolder(root)), ...(hasKeys ? await readKeyFolder(folder) : [])]
+  const mirrors =
+    context.mirrors ?? (await findMirrors(process.env, undefined, { root, signal, note, warn: note }))
   return {
-    request: await readBaseRequest(root, context.arch),
+    request,
     requestName: REQUEST,
-    keys: [...(await readKeyFolder(root)), ...(hasKeys ? await readKeyFolder(folder) : [])],
-    mirrors:
-      context.mirrors ?? (await findMirrors(process.env, undefined, { root, signal, note, warn: note })),
+    keys,
+    mirrors,
     cache,
     progress,
     signal,
     acceptExpired: process.env.ORLOP_DEBIAN_ACCEPT_EXPIRED === '1',
+    canFetch: (item, suites) => {
+      const url = snapshotService(process.env)
+      const snapshot = url === undefined ? undefined : { url, suites }
+      return fetchPackages([item], { cache, progress, signal, mirrors: { ...mirrors, snapshot } }).then(
+        () => true,
+        (error: unknown) => {
+          if (error instanceof SupersededError) return false
+          throw error
+        },
+      )
+    },
   }
 }
 

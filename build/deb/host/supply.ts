@@ -28,12 +28,15 @@ export function supplyOf(
     return {
       ...found,
       snapshot: url === undefined ? undefined : { url, suites: lock.suites },
-      check: async (archive, suite, transport) =>
-        await checkArchive(found[archive], archive, suite, {
+      check: async (archive, suite, transport) => {
+        // A mirror is known by the archive's first suite, since it may lack the later ones.
+        const first = lock.suites.find(one => one.archive === archive)?.name ?? suite
+        await checkArchive(found[archive], archive, first, {
           keys: await readKeyFolder(root),
           transport,
           signal,
-        }),
+        })
+      },
     }
   }
 }

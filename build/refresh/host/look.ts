@@ -8,10 +8,12 @@ import { recipePath } from '../../deb/extensions.ts'
 import { openToolsFor } from '../../deb/host/fallback.ts'
 import { fetchPackages, listPackages, SupersededError } from '../../deb/host/fetch.ts'
 import { XZ_ARGUMENTS } from '../../deb/host/native-xz.ts'
+import type { RelockContext } from '../../deb/host/relock.ts'
 import { lockVariants, readLock, readRecipe, relockContext } from '../../deb/host/repository.ts'
 import { supplyOf } from '../../deb/host/supply.ts'
 import { type PackageContents, unpackPackages } from '../../deb/host/unpack.ts'
 import type { Lock } from '../../deb/lock.ts'
+import type { Lag } from '../../deb/optional.ts'
 import type { ExtensionRecipe } from '../../extensions/recipe.ts'
 import { replacingNode } from '../../node/host/locked.ts'
 import { refreshNode } from '../../node/host/refresh.ts'
@@ -30,7 +32,7 @@ import {
   type Use,
 } from '../compare.ts'
 import { type Change, changeLine, isKernel, notesOf } from '../notes.ts'
-import { type Warning, warningsOn } from '../warnings.ts'
+import { type Warning, warningsOn, warningsOnLag } from '../warnings.ts'
 
 export interface LookWish {
   /** The release to compare with. Without one, that is the lock which came with Orlop. */
@@ -88,7 +90,11 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
     return { contents, changes: [], notes: '', warnings: [] }
   }
 
-  const lock = await resolve(use, context)
+  const { lock, lags } = await resolve(
+    use,
+    { released: wish.baseline?.lock, own: (await own()).lock },
+    context,
+  )
   if (lock.date < (wish.dateMin ?? 0))
     throw new UserError(
       `the mirror's indexes are of ${timeText(lock.date * 1000)}, and the last release had newer ones`,
@@ -98,9 +104,10 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
     arch === OWN_ARCH ? [] : emulatorWords((await openToolsFor(lock, context)).folder, arch)
   const { node, trouble } = await refreshNode(root, baseline.lock.node, { ...context, emulator })
   const contents = contentsIn({ ...lock, ...(node && { node }) })
-  const warnings = warningsOn(contents, Date.now())
+  const warnings = [...warningsOn(contents, Date.now()), ...lags.flatMap(warningsOnLag)]
   if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
-  return { ...(await describe(wish.isFirst ? contents : baseline, contents, context)), warnings }
+  const before = wish.isFirst ? contents : (wish.baseline ?? withoutLost(baseline, lock, lags))
+  return { ...(await describe(before, contents, context)), warnings }
 }
 
 /** `lookLines` tells a person what has changed, and what may be missing. */
@@ -108,7 +115,24 @@ export function lookLines({ changes, warnings }: Look): string[] {
   return [...changes.map(changeLine), ...warnings.map(({ what, why }) => `${what}: ${why}`)]
 }
 
-async function resolve({ variant, extensions }: Use, context: LookContext): Promise<Lock> {
+/** No machine is known to have the packages of Orlop's lock, so one that this mirror lacks is not a step down. */
+function withoutLost(own: Contents, lock: Lock, lags: readonly Lag[]): Contents {
+  const lost = new Set(
+    lags.flatMap(lag => lag.packages.filter(({ suite }) => suite !== lag.suite)).map(({ name }) => name),
+  )
+  const packages = [
+    ...own.lock.packages.filter(({ name }) => !lost.has(name)),
+    ...lock.packages.filter(({ name }) => lost.has(name)),
+  ]
+  return { ...own, lock: { ...own.lock, packages } }
+}
+
+/** @param locks that of the release to compare with, and the one that came with Orlop */
+async function resolve(
+  { variant, extensions }: Use,
+  { released, own }: { released: Lock | undefined; own: Lock },
+  context: LookContext,
+): Promise<{ lock: Lock; lags: Lag[] }> {
   const { root } = context
   const base = await relockContext(root, context)
   const groups = Object.entries(base.request.groups).filter(([name]) => NEEDED_GROUPS.includes(name))
@@ -124,7 +148,18 @@ async function resolve({ variant, extensions }: Use, context: LookContext): Prom
     recipes.set(name, recipe)
   }
   const request = { ...base.request, suites, groups: Object.fromEntries(groups) }
-  return await lockVariants({ ...base, request, extensions: recipes }, variant ? [variant] : [])
+  const lags: Lag[] = []
+  const relock: RelockContext = {
+    ...base,
+    request,
+    extensions: recipes,
+    earlier: released === undefined ? [own] : [released, own],
+    // A released version stays even if no server has it, because machines must never get an older one.
+    canFetch: async (item, suites) =>
+      released?.packages.some(({ sha256 }) => sha256 === item.sha256) || (await base.canFetch!(item, suites)),
+    onLag: lag => lags.push(lag),
+  }
+  return { lock: await lockVariants(relock, variant ? [variant] : []), lags }
 }
 
 function compare(baseline: Contents, contents: Contents, hint: string): SourceChange[] {
