@@ -30,6 +30,8 @@ export interface AppAnswer {
   events: number
   hasPing: boolean
   check?: CheckAnswer
+  /** Our addition: the machine's turn in a roll-out is still to come, so it should ask often while it may restart. */
+  isSoon?: boolean
 }
 
 const FRAME = '<?xml version="1.0" encoding="UTF-8"?>\n<response protocol="3.0" server="orlop">'
@@ -37,8 +39,8 @@ const FRAME = '<?xml version="1.0" encoding="UTF-8"?>\n<response protocol="3.0" 
 /** Writes an answer. */
 export function encodeAnswer(apps: readonly AppAnswer[]): string {
   let text = `${FRAME}<daystart elapsed_seconds="0"/>`
-  for (const { appId, status, events, hasPing, check } of apps) {
-    text += `${openTag('app', { appid: appId, status })}>`
+  for (const { appId, status, events, hasPing, check, isSoon } of apps) {
+    text += `${openTag('app', { appid: appId, status, soon: isSoon ? 'true' : undefined })}>`
     text += '<event status="ok"/>'.repeat(events)
     if (hasPing) text += '<ping status="ok"/>'
     if (check !== undefined) text += writeCheck(check)
@@ -77,6 +79,7 @@ export function decodeAnswer(bytes: Uint8Array): AppAnswer[] {
       events: all(app, 'event').length,
       hasPing: all(app, 'ping').length > 0,
       ...(check === undefined ? {} : { check: readCheck(check, what) }),
+      ...(get(app, 'soon') === 'true' && { isSoon: true }),
     }
   })
 }

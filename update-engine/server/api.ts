@@ -93,6 +93,8 @@ export interface Rollout {
   isBack?: boolean
   /** The version that most machines ran when the roll-out began. `back` goes there by default. */
   before?: string
+  /** The newest earlier version that has passed its first stage. Machines get it until their turn comes. */
+  passed?: string
 }
 
 /** Days and hours in which updates are given out, in local time. */

@@ -53,6 +53,7 @@ const ROLLOUT_KEYS = [
   'suspects',
   'isBack',
   'before',
+  'passed',
   'stall',
 ]
 const MACHINE_KEYS = [
@@ -174,7 +175,8 @@ function readRollout(fields: Fields, or: Or): Rollout {
   for (const name of ['isSelfHalted', 'isBack'] as const)
     if (fields.has(name)) rollout[name] = fields.truth(name)
   if (fields.has('suspects')) rollout.suspects = fields.texts('suspects', SUSPECTS_MAX, ID, 'an id')
-  if (fields.has('before')) rollout.before = fields.text('before', VERSION, A_VERSION)
+  for (const name of ['before', 'passed'] as const)
+    if (fields.has(name)) rollout[name] = fields.text(name, VERSION, A_VERSION)
   const stall = fields.has('stall')
     ? or(() => readStall(fields.object('stall')), undefined, 'ignored')
     : undefined

@@ -52,7 +52,7 @@ function viewStock(stock: Stock, { id, rollout }: Group, running: ReadonlyMap<st
 }
 
 function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
-  const { version, state, stages, stage, startedAt, why, stall, isBack, before, isSelfHalted } =
+  const { version, state, stages, stage, startedAt, why, stall, isBack, before, passed, isSelfHalted } =
     group.rollout!
   const { tally, limit, nextAt } = fleet.outlook(group, now)!
   return {
@@ -70,6 +70,7 @@ function viewRollout(fleet: Fleet, group: Group, now: number): RolloutView {
     ...(stall === undefined ? {} : { stalled: { ...stall, since: new Date(stall.since).toISOString() } }),
     ...(isBack ? { isBack } : {}),
     ...(before === undefined ? {} : { before }),
+    ...(passed === undefined ? {} : { passed }),
   }
 }
 

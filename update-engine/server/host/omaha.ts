@@ -8,6 +8,7 @@ import { CHANNEL_NAME } from '../../release/channel.ts'
 import { barOf } from '../channels.ts'
 import type { Decision } from '../rollout/decide.ts'
 import type { Fleet } from '../rollout/fleet.ts'
+import { isTurnSoon } from '../rollout/passed.ts'
 import { groupOf, type Product, productOfApp } from '../rollout/product.ts'
 import { type Catalog, offerableOf, type Part, partOf } from './catalog.ts'
 import type { Store } from './store.ts'
@@ -82,7 +83,8 @@ function answerApp(app: AppRequest, isOnDemand: boolean, desk: OmahaDesk): AppAn
   if (decision === 'heard') return said
   const answer = answerCheck(decision, product, part, desk.base)
   desk.checked('reason' in decision ? decision.reason.code : answer.status === 'ok' ? 'offer' : 'missing')
-  return { ...said, check: answer }
+  const isSoon = isTurnSoon(decision, desk.fleet.groups.get(group)!, desk.fleet.count(group).machines.size)
+  return { ...said, check: answer, isSoon: isSoon && product === 'orlop' }
 }
 
 function answerCheck(decision: Decision, product: Product, catalog: Part, base: string): CheckAnswer {

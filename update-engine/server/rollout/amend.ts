@@ -127,6 +127,14 @@ export function setBack(machine: Machine, now: number): Machine {
   return { ...machine, lastSeen: Math.min(lastSeen, now), grant: grant && grantBefore(grant, now) }
 }
 
+/** The same for a roll-out. */
+export function rolloutSetBack(rollout: Rollout, now: number): Rollout {
+  const { stageAt, goodAt, stall } = rollout
+  if (Math.max(stageAt, goodAt, stall?.since ?? 0) <= now) return rollout
+  const earlier = { ...rollout, stageAt: Math.min(stageAt, now), goodAt: Math.min(goodAt, now) }
+  return stall ? { ...earlier, stall: { ...stall, since: Math.min(stall.since, now) } } : earlier
+}
+
 function grantBefore(grant: Grant, now: number): Grant {
   const { at, installedAt, trouble } = grant
   const earlier = { ...grant, at: Math.min(at, now) }

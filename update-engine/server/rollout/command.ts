@@ -4,7 +4,8 @@ import { compareVersions, VERSION } from '../../release/version.ts'
 import type { BackCommand, RolloutCommand } from '../api.ts'
 import type { Fleet } from './fleet.ts'
 import { LIVE_MS } from './hearing.ts'
-import { type Group, orderable, type Rollout } from './model.ts'
+import { type Group, type Machine, orderable, type Rollout } from './model.ts'
+import { passedBefore } from './passed.ts'
 import { productOfGroup } from './product.ts'
 
 const WHY_MAX = 500
@@ -105,6 +106,9 @@ function begin(
 ): void {
   const isBack = action === 'back'
   if (isBack) checkBack(fleet, group, version)
+  const members = [...fleet.count(group.id).machines].map(one => fleet.machines.get(one)!)
+  const good = fleet.outlook(group, now)?.tally.good ?? 0
+  const passed = isBack ? undefined : passedBefore(version, group.rollout, { good, members })
   // An operator who targets a version is assumed to know of its earlier failures and to have fixed the cause.
   fleet.forgive(group, version)
   const rollout: Rollout = {
@@ -117,9 +121,9 @@ function begin(
     stageAt: now,
     goodAt: 0,
     excused: 0,
+    ...(passed !== undefined && { passed }),
   }
-  const before =
-    group.rollout?.version === version ? group.rollout.before : commonestBelow(fleet, group, version)
+  const before = group.rollout?.version === version ? group.rollout.before : commonestBelow(members, version)
   if (isBack) rollout.isBack = true
   else if (before !== undefined) rollout.before = before
   const what = isBack ? `began to roll the group back to ${version}` : `began the roll-out of ${version}`
@@ -135,8 +139,7 @@ function checkBack(fleet: Fleet, { id, rollout }: Group, version: string): void 
 }
 
 /** The version below `version` that most machines run, not counting retired ones. */
-function commonestBelow(fleet: Fleet, { id }: Group, version: string): string | undefined {
-  const members = [...fleet.count(id).machines].map(one => fleet.machines.get(one)!)
+function commonestBelow(members: readonly Machine[], version: string): string | undefined {
   const latest = members.reduce((time, { lastSeen }) => Math.max(time, lastSeen), 0)
   const live = members.filter(({ lastSeen }) => latest - lastSeen < LIVE_MS)
   const below = [...Map.groupBy(live, one => one.version)].filter(

@@ -23,8 +23,8 @@ export interface Question {
   obstacle?: (version: string) => string | undefined
 }
 
-/** A version to offer, or why there is none. */
-export type Decision = { offer: string; isBack?: boolean } | { reason: Reason }
+/** A version to offer, or why there is none. With `passed` the offer leads to that version, not to the roll-out's. */
+export type Decision = { offer: string; isBack?: boolean; passed?: string } | { reason: Reason }
 
 /** The longest chain of intermediate releases. */
 const FLOORS_MAX = 64
@@ -105,6 +105,12 @@ export function sharedReason({ id }: Machine): Reason {
   return { code: 'shared-id', text }
 }
 
+/** `reasonOf` returns what is shown for a waiting machine that would get this decision if it asked now. */
+export function reasonOf(decision: Decision): Reason {
+  if ('reason' in decision) return decision.reason
+  return { code: 'stage', text: `it will be offered version ${decision.offer} at its next check` }
+}
+
 function describeFailed({ lastFailure }: Machine, version: string): string {
   const more = lastFailure?.version === version ? `: it ${lastFailure.text}` : ''
   return `version ${version} has failed on this machine${more}`
@@ -145,7 +151,8 @@ export function isUntried({ underWay, good }: Pick<Tally, 'underWay' | 'good'>):
   return underWay + good === 0
 }
 
-function limitReason({ policy }: Group, tally: Tally): Decision | undefined {
+/** `limitReason` says which limit of the group keeps another machine from beginning, if one does. */
+export function limitReason({ policy }: Group, tally: Tally): Decision | undefined {
   const { periodLimit, concurrentMax } = policy
   if (periodLimit !== undefined && tally.begun >= periodLimit.machines)
     return no(

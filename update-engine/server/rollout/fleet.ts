@@ -1,11 +1,11 @@
 import { CHANNEL_NAME } from '../../release/channel.ts'
-import type { Policy, Reason } from '../api.ts'
+import type { Policy } from '../api.ts'
 import { limitOf, nextStageAt } from './advance.ts'
-import { acquitted, forgiven, reconsidered, setBack, withOffer, withReason } from './amend.ts'
+import { acquitted, forgiven, reconsidered, rolloutSetBack, setBack, withOffer, withReason } from './amend.ts'
 import { CommandError } from './command.ts'
 import { GroupCount } from './count.ts'
 import { afterFalseAlarm, afterStall, nextTurn, type Turn } from './course.ts'
-import { type Decision, decide } from './decide.ts'
+import { type Decision, decide, type Question, reasonOf } from './decide.ts'
 import type { FleetEvent, FleetEvents } from './events.ts'
 import { Hearing } from './hearing.ts'
 import { afterSilence, hear, type MachineEvent, type Told } from './life.ts'
@@ -19,6 +19,7 @@ import {
   type Tally,
   UNDER_WAY,
 } from './model.ts'
+import { afterDoubt, offerPassed } from './passed.ts'
 import { productOfGroup } from './product.ts'
 import { named, stallOf } from './stall.ts'
 
@@ -65,6 +66,7 @@ export class Fleet {
       this.machines.set(machine.id, machine)
       this.count(machine.group).add(machine, this.groups.get(machine.group)!)
       if (machine !== stored) this.#events.machine(machine, stored, true)
+      this.#doubt(machine)
       heardAt = Math.max(heardAt, machine.lastSeen)
     }
     this.#hearing.start(heardAt, now)
@@ -80,14 +82,8 @@ export class Fleet {
     for (const machine of this.machines.values()) this.#amend(machine, setBack(machine, now), false)
     for (const { id, rollout } of this.groups.values()) {
       this.count(id).setBack(now)
-      if (rollout === undefined) continue
-      const { stageAt, goodAt, stall } = rollout
-      if (Math.max(stageAt, goodAt, stall?.since ?? 0) <= now) continue
-      const earlier = { ...rollout, stageAt: Math.min(stageAt, now), goodAt: Math.min(goodAt, now) }
-      this.#setRollout(
-        id,
-        stall ? { ...earlier, stall: { ...stall, since: Math.min(stall.since, now) } } : earlier,
-      )
+      const earlier = rollout && rolloutSetBack(rollout, now)
+      if (earlier !== rollout) this.#setRollout(id, earlier!)
     }
   }
 
@@ -182,9 +178,13 @@ export class Fleet {
     if (isNewcomer && 'offer' in this.#decide(machine, now, { isOnDemand: true }))
       this.count(group.id).joined(machine, group)
     if (known?.state === 'silent' && machine.state === 'installed' && known.grant?.bootId === asked.bootId)
-      this.#take(group.id, afterFalseAlarm(group, this.#tally(group.id, now), machine), now)
+      this.#take(
+        group.id,
+        afterFalseAlarm(this.groups.get(group.id)!, this.#tally(group.id, now), machine),
+        now,
+      )
     const { rollout } = this.groups.get(group.id)!
-    if (rollout !== undefined && news.some(({ kind }) => kind === 'good'))
+    if (rollout && machine.grant?.rollout === rollout.version && news.some(({ kind }) => kind === 'good'))
       this.#setRollout(group.id, { ...rollout, goodAt: now })
     if (isDurable || known?.state === 'silent') this.#proceed(group.id, now)
     return asked.isCheck ? this.#answer(this.machines.get(machine.id)!, asked, now) : 'heard'
@@ -197,7 +197,7 @@ export class Fleet {
       this.#amend(machine, withReason(machine, decision.reason, rollout, asked.waiting), false)
       return decision
     }
-    const heard = withOffer(machine, decision, rollout!.version, { told: asked, now })
+    const heard = withOffer(machine, decision, decision.passed ?? rollout!.version, { told: asked, now })
     this.#amend(machine, heard.machine, heard.news.length > 0)
     if (heard.news.some(({ kind }) => kind === 'offered')) this.count(machine.group).begin(now)
     this.#tell(machine, heard.news)
@@ -211,7 +211,7 @@ export class Fleet {
   ): Decision {
     const group = this.groups.get(machine.group)!
     const { floors, obstacle } = this.#rules(group.id)
-    return decide({
+    const question: Question = {
       group,
       machine,
       place: group.rollout === undefined ? 0 : this.count(group.id).place(machine.id, group.rollout.version),
@@ -222,7 +222,9 @@ export class Fleet {
       isOnDemand: asked?.isOnDemand ?? false,
       pin: machine.pin,
       waiting: asked?.waiting,
-    })
+    }
+    const decision = decide(question)
+    return offerPassed(question, decision, this.count(group.id).states) ?? decision
   }
 
   #rules(id: string) {
@@ -322,9 +324,7 @@ export class Fleet {
     this.#survey(id, now)
     for (const machine of [...this.#members(id)]) {
       if (machine.state !== 'waiting' || machine.sharedAt !== undefined) continue
-      const decision = this.#decide(machine, now)
-      const reason = 'reason' in decision ? decision.reason : itsTurn(decision.offer)
-      this.#put({ ...machine, reason }, machine, false)
+      this.#put({ ...machine, reason: reasonOf(this.#decide(machine, now)) }, machine, false)
     }
   }
 
@@ -368,13 +368,15 @@ export class Fleet {
     }
     this.machines.set(machine.id, machine)
     this.#events.machine(machine, before, isDurable)
+    this.#doubt(machine)
+  }
+
+  #doubt(machine: Machine): void {
+    const rollout = afterDoubt(this.groups.get(machine.group)!.rollout, machine)
+    if (rollout !== undefined) this.#setRollout(machine.group, rollout)
   }
 
   #tell({ id, group }: Machine, news: readonly MachineEvent[]): void {
     for (const one of news) this.#events.news({ ...one, group, machine: id })
   }
-}
-
-function itsTurn(version: string): Reason {
-  return { code: 'stage', text: `it will be offered version ${version} at its next check` }
 }

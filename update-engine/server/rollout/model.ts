@@ -30,6 +30,8 @@ export interface Rollout {
   isBack?: boolean
   /** The version that most machines ran when it began. */
   before?: string
+  /** The newest earlier version that has passed its first stage. Machines get it until their turn comes. */
+  passed?: string
   stall?: Stall
 }
 
