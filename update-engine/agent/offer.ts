@@ -7,9 +7,9 @@ import { VERSION } from '../release/version.ts'
 
 /** `Offer` holds an update server's answer. The server decides the timing, but signed documents decide the content. */
 export type Offer =
-  | { version: string; base: string | undefined; isBack?: boolean }
+  | { version: string; base: string | undefined; isBack?: boolean; isSoon?: boolean }
   /** A refusal is not a decision: Nebraska refuses every check of a machine whose update waits for the restart. */
-  | { reason: string; isRefusal?: boolean }
+  | { reason: string; isRefusal?: boolean; isSoon?: boolean }
 
 /** Reads the answer to a check. @throws UserError when there is none in it */
 export function readOffer(bytes: Uint8Array): Offer {
@@ -17,8 +17,12 @@ export function readOffer(bytes: Uint8Array): Offer {
   const check = app?.check
   if (app === undefined || check === undefined)
     throw new UserError(`the update server's response has no update check${describeStatus(app)}`)
+  const soon = app.isSoon && { isSoon: true }
   if (check.status === 'noupdate')
-    return { reason: `the update server: ${plain(('reason' in check && check.reason) || 'no update now')}` }
+    return {
+      reason: `the update server: ${plain(('reason' in check && check.reason) || 'no update now')}`,
+      ...soon,
+    }
   if (!('version' in check))
     return {
       reason: `the update server refuses: ${plain(app.status === 'ok' ? check.status : app.status)}`,
@@ -26,7 +30,12 @@ export function readOffer(bytes: Uint8Array): Offer {
     }
   if (!VERSION.test(check.version))
     throw new UserError(`the update server offers the invalid version '${plain(check.version)}'`)
-  return { version: check.version, base: baseOf(check.codebases), ...(check.isBack ? { isBack: true } : {}) }
+  return {
+    version: check.version,
+    base: baseOf(check.codebases),
+    ...(check.isBack ? { isBack: true } : {}),
+    ...soon,
+  }
 }
 
 function describeStatus(app: AppAnswer | undefined): string {

@@ -44,6 +44,7 @@ export class Daemon {
   #seen: Holding | undefined
   #warnedAtMs: number | undefined
   #refusedUntilMs: number | undefined
+  #checkedAtMs: number | undefined
   #refusals = 0
   #isNoted = false
   /** The update agent has checked the restart, and the daemon has not waited since. */
@@ -144,6 +145,8 @@ export class Daemon {
       isUnconfirmed: this.#world.confirm !== undefined && !this.#isConfirmed,
       isUndrained: hasApps && !this.#isDrained,
       work,
+      awaitsTurn: (await machine.awaitsTurn?.()) === true,
+      checkedAtMs: this.#checkedAtMs,
     }
   }
 
@@ -205,6 +208,10 @@ export class Daemon {
       case 'confirm':
         this.#lock = undefined
         return await this.#confirm()
+      case 'check':
+        // The time is noted first, so that an agent that fails is not called more often.
+        this.#checkedAtMs = this.#world.now()
+        return await this.#world.check?.()
       case 'reboot':
         this.#isConfirmed = false
         return await this.#reboot(step.need)

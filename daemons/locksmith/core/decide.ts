@@ -15,6 +15,8 @@ import type { WindowLook } from './window.ts'
  * 5. The machine is drained before that check, and the lock is kept until what served before serves again. Both waits
  *    have a bound, so that a broken app holds up no update.
  * 6. No restart cuts off a job, a restore or a move. That wait has no bound, so by rule 2 it holds no lock.
+ * 7. While the window is open, a machine that awaits its turn in a roll-out has the agent check often, so that the whole
+ *    roll-out fits into one window. If it has an earlier update, it lets the roll-out's first machine restart first.
  *
  * The caller must run one step, discard the snapshot if that step took time or changed the lock, and call again.
  */
@@ -74,6 +76,10 @@ export interface Facts {
   isUndrained?: boolean
   /** The jobs, restores and moves that a restart would cut off. */
   work?: readonly string[]
+  /** The update agent expects its turn soon, or has an outcome to report. */
+  awaitsTurn?: boolean
+  /** When the daemon last had the agent check for that, in monotonic time. */
+  checkedAtMs?: number | undefined
 }
 
 /** `Wait` pauses until the time has passed or the pending update changes. */
@@ -95,6 +101,7 @@ export type Step =
   | { do: 'warn' }
   | { do: 'drain' }
   | { do: 'confirm' }
+  | { do: 'check' }
   | { do: 'reboot'; need: Need }
 
 /** The time between the warning to users and the restart. */
@@ -114,6 +121,11 @@ const WINDOW_RESERVE_MS = 2 * 60_000
 const OUTCOME_MS_MAX = 10 * 60_000
 /** After this time, `locksmithctl reboot` has finished or was killed. */
 const BY_HAND_MS_MAX = 10 * 60_000
+/** Checks for a turn are spread over the window, and are at least a minute apart. */
+const CHECKS_PER_WINDOW_MAX = 60
+const CHECK_MS_MIN = 60_000
+/** For this long after the window opens, the lock is left to the machine that others wait for. */
+const HEAD_START_MS = 30_000
 
 /** The time before another try: 5 s, doubled each time. */
 export function backoff(tries: number, maxMs = RETRY_MS_MAX): number {
@@ -130,14 +142,15 @@ export function decide(facts: Facts): Step {
   if (strategy === 'off') return free('the strategy is off') ?? { do: 'end', why: 'the strategy is off' }
   if (need === undefined) {
     const why = 'no update waits for a restart'
-    return free(why) ?? { do: 'end', why }
+    return free(why) ?? awaitTurn(facts) ?? { do: 'end', why }
   }
   const rest = (ms: number, why: string): Step => free(why) ?? wait(ms, why)
   if (holding?.store !== undefined && !isSameStore(holding.store, store))
     return { do: 'free', holding, why: 'the settings name another lock' }
   const closed = restOfWindow(facts)
-  if (closed !== undefined)
-    return rest(closed, `the reboot window opens at ${new Date(facts.wallMs + closed).toString()}`)
+  if (closed !== undefined) return rest(closed, opensAt(facts, closed))
+  const headStartMs = restOfHeadStart(facts)
+  if (headStartMs > 0) return rest(headStartMs, "the roll-out's first machine restarts first")
   const refusedMs = (facts.refusedUntilMs ?? 0) - facts.nowMs
   if (refusedMs > 0) return rest(refusedMs, 'the restart was refused')
   if (facts.work?.length) return rest(TURN_MS_MAX, `the restart waits for ${facts.work.join(', ')}`)
@@ -157,6 +170,27 @@ export function decide(facts: Facts): Step {
   if (isTaken) return withPeople(facts, need)
   if (lock.isHolder || lock.available > 0) return { do: 'claim', need }
   return tryAgain('other machines have the reboot lock', TURN_MS_MAX)
+}
+
+/** Without a window nothing can be missed, and the agent's timer is soon enough. */
+function awaitTurn(facts: Facts): Step | undefined {
+  const { awaitsTurn, window, checkedAtMs, nowMs } = facts
+  if (!awaitsTurn || window === undefined) return undefined
+  const why = 'this machine awaits its turn in a roll-out'
+  if (window.leftMs === undefined)
+    return wait(window.opensInMs, `${why}; ${opensAt(facts, window.opensInMs)}`)
+  const pauseMs = Math.max(window.lengthMs / CHECKS_PER_WINDOW_MAX, CHECK_MS_MIN)
+  const leftMs = checkedAtMs === undefined ? 0 : checkedAtMs + pauseMs - nowMs
+  return leftMs > 0 ? wait(leftMs, why) : { do: 'check' }
+}
+
+function restOfHeadStart({ awaitsTurn, window, strategy }: Facts): number {
+  if (!awaitsTurn || strategy !== 'etcd-lock' || window?.leftMs === undefined) return 0
+  return Math.min(HEAD_START_MS, window.lengthMs / 2) - (window.lengthMs - window.leftMs)
+}
+
+function opensAt({ wallMs }: Facts, inMs: number): string {
+  return `the reboot window opens at ${new Date(wallMs + inMs).toString()}`
 }
 
 function wait(ms: number, why: string): Wait {

@@ -30,6 +30,8 @@ export interface World {
    * @throws UserError if the agent does not answer
    */
   confirm?(): Promise<void>
+  /** Has the update agent begin a check, as its timer does. @throws UserError if the agent does not answer */
+  check?(): Promise<void>
   /** Returns a client for the lock, cached for later calls. */
   lock(settings: StoreSettings): Promise<RebootLock>
   /** Writes the daemon's state to /run/update-engine/coordinator.conf. */
@@ -47,6 +49,8 @@ export interface RestartingMachine {
   /** ID of this boot. */
   boot(): Promise<string>
   need(): Promise<Need | undefined>
+  /** `awaitsTurn` tells whether the update agent wants to check often while the window is open. */
+  awaitsTurn?(): Promise<boolean>
   outcome(): Promise<Outcome | undefined>
   holding(): Promise<Holding | undefined>
   /** Writes the record durably; undefined deletes it. */

@@ -97,9 +97,18 @@ export async function sendNeedReboot(env: Environment): Promise<void> {
 
 /** `confirmUpdate` has the update agent check the pending update once more, and waits for the result. */
 export async function confirmUpdate(env: Environment): Promise<void> {
+  await callAgent(env, 'ConfirmUpdate')
+}
+
+/** `checkForUpdate` has the update agent begin a check, as its timer does. */
+export async function checkForUpdate(env: Environment): Promise<void> {
+  await callAgent(env, 'AttemptScheduledUpdate')
+}
+
+async function callAgent(env: Environment, member: string): Promise<void> {
   await onBus(env, 'the update agent does not answer', async bus => {
     const target = { destination: 'com.coreos.update1', path: UPDATE_PATH, interface: UPDATE_MANAGER }
-    await callPatiently(bus, { ...target, member: 'ConfirmUpdate' }, CONFIRM_MS_MAX)
+    await callPatiently(bus, { ...target, member }, CONFIRM_MS_MAX)
   })
 }
 

@@ -1,8 +1,8 @@
 import { mkdir, open, readFile, unlink } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { errorCode, UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
-import { readIfThere } from '#lib/host/files.ts'
+import { isThere, readIfThere } from '#lib/host/files.ts'
 import { lockFile } from '#lib/host/flock.ts'
 import {
   encodeHolding,
@@ -60,6 +60,10 @@ export class LocalMachine implements RestartingMachine {
   async need(): Promise<Need | undefined> {
     const bytes = await readIfThere(this.files.need)
     return bytes && parseNeed(bytes.toString())
+  }
+
+  async awaitsTurn(): Promise<boolean> {
+    return await isThere(join(dirname(this.files.need), 'awaits-turn'))
   }
 
   async outcome(): Promise<Outcome | undefined> {

@@ -8,7 +8,7 @@ import type { RebootLock } from '../core/lock.ts'
 import type { StoreSettings } from '../core/locksmith-flags.ts'
 import type { CoordinatorState, World } from '../core/world.ts'
 import { LocalApps } from './apps.ts'
-import { confirmUpdate, isGoingDown } from './bus.ts'
+import { checkForUpdate, confirmUpdate, isGoingDown } from './bus.ts'
 import type { Coordinator } from './coordinator.ts'
 import { MachineHealth } from './health.ts'
 import { LocalMachine } from './machine.ts'
@@ -72,6 +72,10 @@ export class LocalWorld implements World {
 
   confirm(): Promise<void> {
     return confirmUpdate(this.#env)
+  }
+
+  check(): Promise<void> {
+    return checkForUpdate(this.#env)
   }
 
   async lock(settings: StoreSettings): Promise<RebootLock> {

@@ -5,9 +5,11 @@ import { chooseSlot } from '../../slots/choice.ts'
 import { beginInstall, otherSlot } from '../../slots/state.ts'
 import { decide, type Facts, type Request, type Step, type Trouble, wishOf } from '../decide.ts'
 import type { Installed } from '../judgement.ts'
+import type { Offer } from '../offer.ts'
 import { withRevoked } from '../revoked.ts'
 import type { Operation } from '../status.ts'
 import { troubleOf } from '../trouble.ts'
+import { awaitsTurn } from '../turn.ts'
 import type { Settings } from '../update-conf.ts'
 import { changeState, install } from './install.ts'
 import { judgeBoot, readSlots } from './judge.ts'
@@ -54,6 +56,9 @@ export class Check {
   #release: Release | undefined
   /** Says which update this check has withdrawn, and why. */
   #withdrawal = ''
+  /** The server's answer, and the code of the last trouble. */
+  #answer: Offer | undefined
+  #troubleCode: number | undefined
 
   /** @param withdrawn is called when the waiting update can no longer boot */
   constructor(agent: Agent, request: Request, withdrawn: () => void = () => {}) {
@@ -78,6 +83,9 @@ export class Check {
     } finally {
       scene?.supplier.close()
     }
+    const { hasServer = true, isDisabled = false } = scene?.facts.settings ?? {}
+    const awaits = hasServer && !isDisabled ? awaitsTurn(this.#answer, this.#troubleCode) : false
+    if (awaits !== undefined) await this.#agent.store.setAwaitsTurn(awaits)
   }
 
   /** `#gather` returns undefined until this boot is found healthy. */
@@ -127,6 +135,9 @@ export class Check {
       switch (step.do) {
         case 'ask':
           facts.answer = await reporter.ask(facts.request.isOnDemand, facts.waiting?.version).catch(failed)
+          if (!('trouble' in facts.answer)) this.#answer = facts.answer
+          // A withdrawal wakes locksmithd, which would end if it did not know this yet.
+          if (this.#answer?.isSoon) await this.#agent.store.setAwaitsTurn(true)
           break
         case 'look':
           facts.channel = await this.#look(scene).catch(failed)
@@ -207,6 +218,7 @@ export class Check {
 
   #troubleOf(error: unknown): Trouble {
     const found = troubleOf(error)
+    this.#troubleCode = found.code
     this.#agent.log(`${found.trouble} (${found.code})`)
     return found
   }

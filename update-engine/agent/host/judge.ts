@@ -68,6 +68,8 @@ async function conclude(
 ): Promise<void> {
   const { version } = installed
   const at = new Date().toISOString()
+  // Other machines may wait for this outcome, and the timer's first check is up to 17 minutes away.
+  if (verdict === 'good' || verdict === 'fell-back') await store.setAwaitsTurn(true)
   if (verdict === 'good') {
     log(`version ${version} is good`)
     const rollbackIndex = Math.max(memory.rollbackIndex, installed.rollbackIndex)

@@ -155,6 +155,13 @@ export class Store implements Trust {
     return await isThere(join(this.#machine.runFolder, 'need-reboot'))
   }
 
+  /** `setAwaitsTurn` writes or removes the file that has locksmithd start checks while the reboot window is open. */
+  async setAwaitsTurn(awaitsTurn: boolean): Promise<void> {
+    const path = join(this.#machine.runFolder, 'awaits-turn')
+    if (!awaitsTurn) await rm(path, { force: true })
+    else if (!(await isThere(path))) await replaceFile(path, '')
+  }
+
   /** `setTold` records that this boot has been reported to the update server. */
   async setTold(): Promise<void> {
     await replaceFile(join(this.#machine.runFolder, 'told'), '')
