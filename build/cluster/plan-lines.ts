@@ -4,6 +4,7 @@ import { membersWanted } from './etcd.ts'
 import type { Login } from './logins.ts'
 import type { Planned, Stage } from './plan.ts'
 import type { Settings } from './settings.ts'
+import { shortWindowLine } from './window.ts'
 
 const STAGES: Record<Stage, string> = {
   foreign: '',
@@ -41,6 +42,7 @@ export function planLines(
       ? `${settings.updateServer} takes Debian's and Node's fixes every night, and has the keys that sign them. Expect a restart about every week.`
       : 'Fixes arrive only when you run `orlop cluster update`, which belongs in cron or CI.',
     `Restarts for updates: ${when}, one machine at a time. Apps with data on it are down meanwhile.`,
+    ...[shortWindowLine(window, machines.length) ?? []].flat(),
   ]
 }
 

@@ -119,6 +119,13 @@ export const LISTED: readonly Listed[] = [
     seconds: 120,
     of: ['build/cluster'],
   },
+  {
+    path: 'test/refresh/fleet.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 9,
+    of: ['build/cluster', 'daemons/locksmith', 'update-engine'],
+  },
   { path: 'test/refresh/keys.test.ts', needs: 'processes', tier: 'quick', seconds: 2, of: ['build/cluster'] },
   {
     path: 'test/refresh/replaced.test.ts',

@@ -5,6 +5,7 @@ import { nextRecord, revisionOf } from '../lineage.ts'
 import { ROTATE } from '../scripts/members.ts'
 import { builderOf, installed } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
+import { shortWindowLine } from '../window.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
 import { giveAddresses } from './dns.ts'
 import { builderLines, losesKeys, replaceKeys, settleBuilder } from './equip.ts'
@@ -83,6 +84,8 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   for (const line of plan) print(line)
   if (plan.length === 0) print('The machines are as the folder says.')
   for (const line of [...firewall.notes, ...deployKeyNotes(folder.deployKeys, cluster)]) print(line)
+  const tooShort = shortWindowLine(folder.settings.window, folder.settings.machines.length)
+  if (tooShort !== undefined) print(tooShort)
   const isStored = isRecorded(session, cluster)
   if (plan.length === 0 && !isStored) print('They get a copy of the folder, by which they know an older one.')
   if (speakerOf(cluster) === undefined) session.progress.note(NO_MAJORITY)

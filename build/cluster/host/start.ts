@@ -11,6 +11,7 @@ import { CHECK_AGAIN, prepareScript } from '../scripts/updates.ts'
 import type { Machine } from '../settings.ts'
 import { answering, isUnfounded, nodesOf, type Seen, type Surveyed, speakerOf } from '../survey.ts'
 import { updateUrl } from '../user-data.ts'
+import { soakOf } from '../window.ts'
 import { configure, pendingOf } from './configure.ts'
 import { NO_MAJORITY, survey } from './machines.ts'
 import { settleMembers } from './members.ts'
@@ -99,7 +100,7 @@ export async function join(
 }
 
 /**
- * `prepareUpdateServer` gives the update server its token and rules, if it answers and has none.
+ * `prepareUpdateServer` gives the update server, if it answers, its token and the rules that fit the reboot window.
  *
  * @param cluster as it was before the command changed it
  */
@@ -109,7 +110,11 @@ export async function prepareUpdateServer(session: Session, cluster: readonly Su
   )?.machine
   if (server === undefined) return
   const shell = await session.reach.machine(server)
-  await shown(session, `${server.name}: checking the update server`, () => shell.run(prepareScript(server)))
+  const { window, machines } = session.folder.settings
+  const prepare = prepareScript(server, soakOf(window, machines.length))
+  const said = await shown(session, `${server.name}: checking the update server`, () => shell.run(prepare))
+  if (said.trim() !== '')
+    session.progress.note(`${server.name}: ${printable(said.trim())}; \`orlop cluster update\` tries again.`)
   // A check that has failed at the former server would count as a problem until the next one, an hour later.
   const moved = answering(cluster).filter(
     ({ seen }) => seen.secret && !seen.userData.includes(updateUrl(server)),

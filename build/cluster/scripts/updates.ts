@@ -3,13 +3,11 @@
 import { type Code, putFile, type Script, script, sh } from '../script.ts'
 import type { Machine } from '../settings.ts'
 import { UPDATE_PORT } from '../user-data.ts'
+import { SOAK_MINUTES_MAX, stagesOf } from '../window.ts'
 import { AGENT_FOLDER, STATE_FOLDER, STORED_ROOT, TOKEN_FILE } from './places.ts'
 
-/** One machine takes a release first, and the others half an hour after it is healthy. */
-const STAGES = [
-  { permyriad: 1, soakMinutes: 30 },
-  { permyriad: 10_000, soakMinutes: 0 },
-]
+/** The file holds the soak that the cluster has set. Older releases left it empty. */
+const PREPARED = `${STATE_FOLDER}/prepared`
 const START_S_MAX = 120
 const TOKEN = sh`runuser -u updates -- update-server token cluster --data /var/lib/update-server`
 
@@ -20,12 +18,30 @@ export function request({ address }: Machine, method: string, path: string, body
   return sh`curl -sS --noproxy '*' --max-time 60 -H ${`@${TOKEN_FILE}`} -X ${method} ${data} ${url}`
 }
 
-/** `prepareScript` makes a token and the group's rules, once. Rules that the user changes later stay. */
-export function prepareScript(server: Machine): Script {
+/**
+ * `prepareScript` makes a token and the group's rules, once. Later it changes only the soak, and only in stages that are
+ * still the cluster's own. It prints a line if it could not, which the next command makes up for.
+ */
+export function prepareScript(server: Machine, soakMinutes = SOAK_MINUTES_MAX): Script {
+  const soak = String(soakMinutes)
+  const health = sh`curl -sS --noproxy '*' --retry ${START_S_MAX} --retry-delay 1 --retry-all-errors ${`http://${server.address}:${UPDATE_PORT}/health`} > /dev/null 2>&1`
+  const setStages = sh`${request(server, 'PATCH', 'groups/stable/policy', { stages: stagesOf(soakMinutes) })} --fail-with-body >&2`
+  const [head, tail] = `"stages":${JSON.stringify(stagesOf(-1))}`.split('-1') as [string, string]
   return script(
     'preparing the update server',
-    sh`[ ! -e ${`${STATE_FOLDER}/prepared`} ] || exit 0
-curl -sS --noproxy '*' --retry ${START_S_MAX} --retry-delay 1 --retry-all-errors ${`http://${server.address}:${UPDATE_PORT}/health`} > /dev/null 2>&1 ||
+    sh`follow_window() {
+  ${health} || return
+  policy=$(${request(server, 'GET', 'groups/stable/policy')} --fail) || return
+  case $policy in *${head}"$had"${tail}*) ${setStages} || return ;; esac
+  echo ${soak} > ${PREPARED}
+}
+if [ -e ${PREPARED} ]; then
+  had=$(cat ${PREPARED})
+  [ -n "$had" ] || had=${SOAK_MINUTES_MAX}
+  [ "$had" = ${soak} ] || follow_window || echo "the update server has not taken the soak of ${soak} minutes that fits the reboot window"
+  exit 0
+fi
+${health} ||
   { echo "it does not answer; see orlop cluster ssh $(uname -n) journalctl -u update-server" >&2; exit 1; }
 if [ ! -e ${TOKEN_FILE} ]; then
   cd /
@@ -36,8 +52,8 @@ if [ ! -e ${TOKEN_FILE} ]; then
   mv ${`${TOKEN_FILE}.new`} ${TOKEN_FILE}
 fi
 ${request(server, 'POST', 'groups', { id: 'stable' })} > /dev/null
-${request(server, 'PATCH', 'groups/stable/policy', { stages: STAGES })} --fail-with-body >&2
-touch ${`${STATE_FOLDER}/prepared`}`,
+${setStages}
+echo ${soak} > ${PREPARED}`,
   )
 }
 
