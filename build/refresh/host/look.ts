@@ -181,6 +181,12 @@ async function describe(
     // A mirror that is half synchronised fails here, before the build has begun.
     const debs = await fetchPackages(contents.lock.packages, context).catch((error: unknown) => {
       if (!(error instanceof SupersededError)) throw error
+      // Only a package that stays from an optional suite has a date of its own. No index lists it.
+      if (error.packages.every(({ date }) => date !== undefined))
+        throw new UserError(
+          `${error.message}, and machines must not get an older version`,
+          `use a mirror that has ${error.packages[0]!.suite}, or allow the snapshot service`,
+        )
       throw new UserError(
         `the mirror lists ${listPackages(error.packages)}, and lacks the files`,
         HALF_MIRROR,

@@ -48,8 +48,8 @@ export interface SmallDebian {
   notes: string[]
   /** Every package that the mirror ever had, by its path. */
   history: Map<string, Buffer>
-  /** Replaces all packages of the mirror. */
-  offer(main: Offer, security?: Offer): Promise<void>
+  /** Replaces all packages of the mirror. `more` has those of further suites, by their names. */
+  offer(main: Offer, security?: Offer, more?: Record<string, Offer>): Promise<void>
 }
 
 /** Starts a small Debian, and names it in the environment until the test ends. */
@@ -69,10 +69,15 @@ export async function startDebian(t: Test): Promise<SmallDebian> {
   await writeFile(join(root, 'image/keys/test.asc'), key.armored)
   await writeFile(join(root, 'image/packages.json'), JSON.stringify(REQUEST))
   const history = new Map<string, Buffer>()
-  const offer = async (main: Offer, security: Offer = {}): Promise<void> => {
+  const offer = async (
+    main: Offer,
+    security: Offer = {},
+    more: Record<string, Offer> = {},
+  ): Promise<void> => {
     mirror.files.clear()
     await publishOffer(mirror, 'trixie', main, history)
     await publishOffer(mirror, 'trixie-security', security, history)
+    for (const [suite, its] of Object.entries(more)) await publishOffer(mirror, suite, its, history)
   }
   await offer(OFFER)
   const cache = await Cache.open(join(folder, 'cache'))
@@ -98,9 +103,10 @@ async function publishOffer(
   const stanzas: string[] = []
   for (const [name, value] of Object.entries(offer)) {
     const [version, depends] = typeof value === 'string' ? [value] : value
-    const items = [{ name: `./${name}`, content: version }]
+    // The look for fixes wants this program among the tools, though it never runs it for packages as small as these.
+    const items = [{ name: name === 'xz' ? './usr/bin/xz' : `./${name}`, content: version }]
     const bytes = await makeDeb({ name, items, compression: 'none' })
-    const path = `pool/${suite === 'trixie' ? '' : 'updates/'}main/${name[0]}/${name}/${name}_${version}_amd64.deb`
+    const path = `pool/${suite === 'trixie-security' ? 'updates/' : ''}main/${name[0]}/${name}/${name}_${version}_amd64.deb`
     const fields = { Filename: path, Size: String(bytes.length), SHA256: lockedAs(name, bytes).sha256 }
     stanzas.push(stanza(name, version, depends === undefined ? fields : { ...fields, Depends: depends }))
     mirror.files.set(`/${path}`, bytes)

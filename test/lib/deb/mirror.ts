@@ -103,7 +103,7 @@ export async function publish(
   const sha256 = createHash('sha256').update(index).digest('hex')
   const folder = `/dists/${options.suite}/main/binary-amd64`
   const release = [
-    `Codename: ${options.suite}`,
+    ...(options.suite === 'testing' ? ['Suite: testing', 'Codename: forky'] : [`Codename: ${options.suite}`]),
     'Components: main',
     `Date: ${new Date((KEY_DATE + 10) * 1000).toUTCString()}`,
     ...(options.byHash ? ['Acquire-By-Hash: yes'] : []),

@@ -1,20 +1,24 @@
 // Debian's real packages, behind a security index that a test signs and changes.
 
 import { createHash } from 'node:crypto'
-import { mkdtempDisposable, writeFile } from 'node:fs/promises'
+import { mkdtempDisposable, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { gunzipSync, gzipSync } from 'node:zlib'
+import { silent } from '#lib/progress.ts'
+import { Cache } from '../../../build/cache/host/cache.ts'
 import { readApt } from '../../../build/deb/host/apt.ts'
 import { openDeb, walkTar } from '../../../build/deb/host/archive.ts'
 import { unxz } from '../../../build/deb/host/compression.ts'
+import { fetchPackages } from '../../../build/deb/host/fetch.ts'
 import { readLock } from '../../../build/deb/host/repository.ts'
+import { supplyOf } from '../../../build/deb/host/supply.ts'
 import { NotFoundError, Transport } from '../../../build/deb/host/transport.ts'
 import { chooseMirrors, escapePath, type Mirrors } from '../../../build/deb/mirrors.ts'
 import { root } from '../../../build/place.ts'
 import { makeDeb, type TarItem } from './deb.ts'
-import { FakeMirror, makeKey, signRelease } from './mirror.ts'
+import { FakeMirror, makeKey, publish, signRelease, stanza } from './mirror.ts'
 import { storeXz } from './xz.ts'
 
 const SUITE = 'trixie-security'
@@ -75,6 +79,7 @@ export class MovingDebian {
     })
     for (const component of COMPONENTS)
       debian.#stanzas.set(component, await debian.#index(`${upstream.security}/dists/${SUITE}/${component}`))
+    await debian.#publishTesting()
     await debian.publish()
     return debian
   }
@@ -153,6 +158,26 @@ export class MovingDebian {
     this.#planted = `${control.trim()}\nFilename: ${path}\nSize: ${bytes.length}\nSHA256: ${sha256(bytes)}`
     await this.publish()
     return version
+  }
+
+  /** `testing` has the locked runc and never expires, so that the builder's warnings do not depend on the real one. */
+  async #publishTesting(): Promise<void> {
+    const runc = (await readLock(root)).packages.find(({ name }) => name === 'runc')!
+    const fields = {
+      Depends: runc.needs ?? '',
+      Filename: runc.path,
+      Size: `${runc.size}`,
+      SHA256: runc.sha256,
+    }
+    const packages = stanza(runc.name, runc.version, fields)
+    await publish(this.mirror, { suite: 'testing', packages, secret: this.key.secret })
+    for (const [path, bytes] of [...this.mirror.files]) this.mirror.files.set(`/debian${path}`, bytes)
+    const debs = await fetchPackages([runc], {
+      cache: await Cache.open(),
+      progress: silent,
+      mirrors: supplyOf(root, { progress: silent })(await readLock(root)),
+    })
+    this.mirror.files.set(`/debian/${runc.path}`, await readFile(debs.get(runc.sha256)!))
   }
 
   async #index(url: string): Promise<string[]> {
