@@ -1,6 +1,9 @@
 import t from 'tap'
 import { fixOf, HOUR_MS, NOW, reportWith } from '../../test/lib/fixes.ts'
 import { printed } from '../../test/lib/servers/reports.ts'
+import { readLock } from '../deb/host/repository.ts'
+import { root } from '../place.ts'
+import { loadersOf } from './loaders.ts'
 import { newSettings } from './settings.ts'
 import { statusLines, statusOf } from './status.ts'
 import { readSurvey } from './survey.ts'
@@ -52,6 +55,25 @@ t.test('a roll-out in progress needs nobody', async t => {
     'reboot lock: core-02',
     'roll-out of 1.0.1: running',
   ])
+})
+
+t.test('a boot loader that Debian has since fixed is named, and needs nobody', async t => {
+  const lock = await readLock(root)
+  const fixed = { 'grub-efi-amd64-bin': '2.12-9+deb13u10', 'shim-signed': '1.51~1+deb13u1+16.10-2~deb13u1' }
+  const packages = lock.packages.map(item => ({ ...item, version: fixed[item.name] ?? item.version }))
+  const newestLoaders = loadersOf({ ...lock, packages })
+  const having = (grub, shim) => ({
+    loaders: `Debian,shim,${shim}\nDebian,grub2,${grub}\nDebian,grub2,${grub}\n`,
+  })
+  const about = (...reports) => lines(...reports).filter(line => /^(note|problem)/.test(line))
+  const [old, newest] = [having('2.12-9+deb13u4', '16.2'), having('2.12-9+deb13u10', '16.10')]
+  const rest = 'which updates never replace; see docs/builder.md, "Boot loaders"'
+  t.strictSame(about({ ...old, newestLoaders }, having('2.12-9', '16.10'), old), [
+    `note: Debian has fixed the boot loader of core-01, core-03 (GRUB 2.12-9+deb13u4 → 2.12-9+deb13u10, shim 16.2 → 16.10), ${rest}`,
+    `note: Debian has fixed the boot loader of core-02 (GRUB 2.12-9 → 2.12-9+deb13u10), ${rest}`,
+  ])
+  t.strictSame(about({ ...newest, newestLoaders }, having('2.14-1', '17'), having('1\x1b[2J', '')), [])
+  t.strictSame(about(old, old, old), [], 'before the builder has looked')
 })
 
 t.test('each Orlop is named with those who have it', async t => {

@@ -9,10 +9,12 @@ import { describeOrlop, type OrlopVersion } from '../version.ts'
 import { membersWanted } from './etcd.ts'
 import { openWords } from './firewall.ts'
 import { earlierLine, type Loaded, loadedOf } from './listeners.ts'
+import { LOADERS_COMMAND, LOADERS_FILE, loaderNotes } from './loaders.ts'
 import { newestOrlop } from './order.ts'
 import { after, jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
 import { REPORT_COMMAND } from './scripts/builder.ts'
 import { lockIdOf } from './scripts/members.ts'
+import { RELEASES_FOLDER } from './scripts/places.ts'
 import { request } from './scripts/updates.ts'
 import { builderOf, installed, type Machine, type Settings } from './settings.ts'
 import { answering, CURL, type Seen, SURVEY_COMMANDS, type Surveyed, speakerOf } from './survey.ts'
@@ -63,7 +65,11 @@ export function statusScript(machine: Machine, settings: Settings): Script {
     outside: `systemctl is-active --quiet docker.service && [ ! -e ${DOCKER_ENV} ] && echo yes`,
     agent: 'update_engine_client -status -json',
     report: after('members', REPORT_COMMAND),
-    ...(settings.updateServer === machine.name && { group: request(machine, 'GET', 'groups/stable') }),
+    loaders: LOADERS_COMMAND,
+    ...(settings.updateServer === machine.name && {
+      group: request(machine, 'GET', 'groups/stable'),
+      newestLoaders: `cat ${RELEASES_FOLDER}/${LOADERS_FILE}`,
+    }),
   })
 }
 
@@ -138,7 +144,7 @@ export function statusOf(
     ...fixes,
     builderOrlop: newestOrlop(cluster.map(({ seen }) => seen?.order?.orlop)) ?? null,
     problems: problems.map(printable),
-    notes: notesOf(settings, differing),
+    notes: [...notesOf(settings, differing), ...loaderNotes(server, cluster)],
   }
 }
 

@@ -25,6 +25,7 @@ import { makeRelease, planRelease } from '../../release/host/release.ts'
 import { encodeKeyFile } from '../../release/keyfile.ts'
 import { CHANNEL_DAYS_MAX } from '../../release/next-channel.ts'
 import { DISC_FILE, type Job, PARTS_FILE, type Parts } from '../builder/job.ts'
+import { LOADERS_FILE, loadersOf } from '../loaders.ts'
 import type { Settings } from '../settings.ts'
 import { nextVersion } from '../versions.ts'
 import type { Builder } from './builders.ts'
@@ -123,7 +124,10 @@ export class Releases {
   /** Finds the packages that the next release would have. */
   look(builder: Builder, packages: LookWish): Promise<Look> {
     const job = { version: '0.0.0', isQuick: false, packages, isLookOnly: true }
-    return this.#build(builder, job, async ({ look }) => look)
+    return this.#build(builder, job, async ({ look }) => {
+      await replaceFile(join(this.path, LOADERS_FILE), loadersOf(look.contents.lock))
+      return look
+    })
   }
 
   /**
