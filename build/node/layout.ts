@@ -16,6 +16,14 @@ export interface NodeRelease {
   date: string
 }
 
+type Listed = NodeRelease & { isSecurity: boolean }
+
+/** A release that is not marked `security` waits this long. Node mends most regressions within that time. */
+const SETTLE_DAYS = 5
+/** One that a patch release has followed waits for that one, but no longer than this, so that a run of them holds nothing up. */
+const SETTLE_DAYS_MAX = 14
+const DAY_MS = 86_400_000
+
 const DEFAULT_MIRROR = 'https://nodejs.org/dist'
 export const INDEX_PATH = 'index.json'
 export const MIRROR_HINT = 'try again later, or name another mirror with ORLOP_NODE_MIRROR'
@@ -52,16 +60,38 @@ export function pathsOf(
  * @throws UserError when the text is not an index, or one from before `from`
  */
 export function securityReleases(text: string, from: string, name: string): NodeRelease[] {
+  return laterReleases(text, from, name).flatMap(({ version, date, isSecurity }) =>
+    isSecurity ? { version, date } : [],
+  )
+}
+
+/**
+ * `dueVersion` returns the newest release above `from` in its major line that is marked `security` or has settled.
+ * Unmarked releases count, because they bring fixes of OpenSSL, and mend what a security release has broken.
+ *
+ * @throws UserError as `securityReleases`
+ */
+export function dueVersion(text: string, from: string, name: string, nowMs: number): string | undefined {
+  const later = laterReleases(text, from, name)
+  const minorOf = (version = '') => version.split('.')[1]
+  return later.findLast(({ version, date, isSecurity }, at) => {
+    const isPatched = minorOf(later[at + 1]?.version) === minorOf(version)
+    const dueMs = Date.parse(date) + (isPatched ? SETTLE_DAYS_MAX : SETTLE_DAYS) * DAY_MS
+    // A release without a date would wait for ever.
+    return isSecurity || Number.isNaN(dueMs) || dueMs <= nowMs
+  })?.version
+}
+
+function laterReleases(text: string, from: string, name: string): Listed[] {
   const line = parseIndex(text, name).filter(({ version }) => lineOf(version) === lineOf(from))
   // The index has no date of its own, so this is the only sign of a mirror that has stopped.
   if (!line.some(({ version }) => compareNodeVersions(version, from) >= 0))
     throw new UserError(`${name}: is stale: it does not list Node ${from}, which is in use`, MIRROR_HINT)
-  const fixes = line.filter(({ version, isSecurity }) => isSecurity && isLaterInLine(version, from))
-  const once = new Map(fixes.map(({ version, date }) => [version, { version, date }]))
+  const once = new Map(line.filter(one => isLaterInLine(one.version, from)).map(one => [one.version, one]))
   return [...once.values()].sort((a, b) => compareNodeVersions(a.version, b.version))
 }
 
-function parseIndex(text: string, name: string): (NodeRelease & { isSecurity: boolean })[] {
+function parseIndex(text: string, name: string): Listed[] {
   const invalid = new UserError(`${name}: is not an index of Node's releases`, MIRROR_HINT)
   let rows: unknown
   try {

@@ -1,4 +1,4 @@
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
@@ -21,6 +21,8 @@ const SUMS = `/v${FIRST}/SHASUMS256.txt.asc`
 const TARBALL = `/v${FIRST}/node-v${FIRST}-linux-x64.tar.gz`
 const AGAIN = 'try again later, or name another mirror with ORLOP_NODE_MIRROR'
 const UPGRADE = 'upgrade Orlop, which brings a newer Node and its release keys'
+const ADD_KEY =
+  'if github.com/nodejs/release-keys has it, save it as image/keys/node/NAME.asc in your folder (for a cluster, then run `orlop cluster apply`), or upgrade Orlop'
 
 async function start(t: Test) {
   const root = t.testdir()
@@ -43,7 +45,7 @@ t.test('the newest security release of the line is taken, once', async t => {
   t.strictSame(await refresh(), { node: undefined, from: PINNED, to: PINNED, releases: [] })
   const node = await publish(SECOND, { date: '2027-03-02' })
   await publish(FIRST, { date: '2027-01-12' })
-  await publish(THIRD, { isSecurity: false })
+  await publish(THIRD, { isSecurity: false, date: '2999-01-01' })
   await publish(`${LINE + 2}.200.0`)
   await publish(`${LINE}.0.1`)
   const releases = [
@@ -56,6 +58,30 @@ t.test('the newest security release of the line is taken, once', async t => {
   t.strictSame(await refresh(node), { node, from: SECOND, to: SECOND, releases: [] })
   t.strictSame(mirror.requests, ['/index.json'])
 })
+
+t.test(
+  'an unmarked release by a new releaser waits for the key, and keeps no security release out',
+  async t => {
+    const { publish, root, context, mirror } = await start(t)
+    const [folder, releaser] = [join(root, 'cluster'), await makeKey()]
+    const fix = await publish(FIRST)
+    const unmarked = await publish(SECOND, { isSecurity: false, date: '2020-01-01', secret: releaser.secret })
+    const refresh = async (locked?: LockedNode) => {
+      const { node, trouble } = await refreshNode(root, locked, { ...context, folder })
+      return [node, trouble]
+    }
+    const id = releaser.key.getKeyID().toHex().toUpperCase()
+    const trouble = `Node stays at ${FIRST}: ${mirror.url}/v${SECOND}/SHASUMS256.txt.asc: is signed by the key ${id}, which is not in image/keys/node; ${ADD_KEY}`
+    t.strictSame(await refresh(), [fix, trouble])
+    await mkdir(join(folder, 'image/keys/node'), { recursive: true })
+    await writeFile(join(folder, 'image/keys/mirror.asc'), releaser.armored)
+    t.strictSame(await refresh(fix), [fix, trouble], "a key for Debian's mirror does not count")
+    await writeFile(join(folder, 'image/keys/node/new.asc'), releaser.armored)
+    t.strictSame(await refresh(fix), [unmarked, undefined])
+    const next = await publish(THIRD)
+    t.strictSame(await refresh(unmarked), [next, undefined], "Orlop's keys still count")
+  },
+)
 
 t.test('it never goes down, and a failure keeps the locked release', async t => {
   const { publish, refresh, mirror } = await start(t)
@@ -115,7 +141,7 @@ t.test('sums that are changed, unsigned, foreign or replayed are refused before 
   const stranger = await makeKey()
   await publish(FIRST, { secret: stranger.secret })
   const id = stranger.key.getKeyID().toHex().toUpperCase()
-  t.equal(await trouble(), `${SUMS}: is signed by the key ${id}, which is not in image/keys/node; ${UPGRADE}`)
+  t.equal(await trouble(), `${SUMS}: is signed by the key ${id}, which is not in image/keys/node; ${ADD_KEY}`)
   const { sha256 } = await publish(FIRST)
   const signed = mirror.files.get(SUMS)!.toString()
   const forged = `${'0'.repeat(64)}  node-v${FIRST}-linux-x64.tar.gz\n`

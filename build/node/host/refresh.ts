@@ -10,6 +10,7 @@ import { RUNTIME_FLAGS } from '../../bundle/programs.ts'
 import type { LockedNode } from '../../deb/lock.ts'
 import { withoutPassword } from '../../deb/mirrors.ts'
 import {
+  dueVersion,
   INDEX_PATH,
   lockedFromSums,
   type NodeRelease,
@@ -32,6 +33,8 @@ const START_MS_MAX = 120_000
 const CAUSE_CHARACTERS_MAX = 400
 
 interface RefreshContext extends NodeContext {
+  /** The user's own folder, if it is not the usual one. */
+  folder?: string
   /** Seconds since the epoch. */
   now?: number
   /** The words that run a program of another architecture here. */
@@ -46,13 +49,13 @@ export interface NodeRefresh {
   to: string
   /** The security releases above `from`, oldest first, whether or not the last one was taken. */
   releases: NodeRelease[]
-  /** One line that says why Node stays as it is, and what to do. */
+  /** One line that says why the release that is due was not taken, and what to do. An older one may have been. */
   trouble?: string
 }
 
 /**
- * Takes the newest security release of the major line in use, if it is above the Node in use, is signed by a key in
- * image/keys/node, and runs here. Its tarball is then in the cache. A failure is returned as `trouble`, because
+ * Takes the release of the major line in use that is due, if it is signed by a key in image/keys/node, and runs here.
+ * Its tarball is then in the cache. A failure is returned as `trouble`, because
  * Debian's fixes must go out all the same. With `ORLOP_NODE_MIRROR=off` nothing is asked, and that is not a problem.
  *
  * @throws the reason of the signal
@@ -64,25 +67,35 @@ export async function refreshNode(
 ): Promise<NodeRefresh> {
   const { signal, now = Date.now() / 1000 } = context
   const from = (replacingNode(locked) ?? pinnedNode()).version
-  const kept: NodeRefresh = { node: locked, from, to: from, releases: [] }
-  try {
-    const mirror = nodeMirror(process.env)
-    if (mirror === undefined) return kept
-    const indexUrl = `${mirror}/${INDEX_PATH}`
-    const index = await fetchBounded(indexUrl, INDEX, signal, text)
-    kept.releases = securityReleases(index, from, withoutPassword(indexUrl))
-    const to = kept.releases.at(-1)?.version
-    if (to === undefined) return kept
+  const result: NodeRefresh = { node: locked, from, to: from, releases: [] }
+  const causes: string[] = []
+  const fail = (error: unknown): void => {
+    signal?.throwIfAborted()
+    causes.push(describeTrouble(error))
+  }
+  const take = async (mirror: string, to: string): Promise<void> => {
     const sumsUrl = `${mirror}/${pathsOf(to).sums}`
     const name = withoutPassword(sumsUrl)
-    const sums = await verifiedSums(root, await fetchBounded(sumsUrl, SUMS, signal, text), name, now)
+    const signed = await fetchBounded(sumsUrl, SUMS, signal, text)
+    const sums = await verifiedSums(root, signed, name, now, context.folder)
     const node = lockedFromSums(sums, to, name, context.arch)
     await tryNode(node, context)
-    return { ...kept, node, to }
-  } catch (error) {
-    signal?.throwIfAborted()
-    return { ...kept, trouble: `Node stays at ${from}: ${describeTrouble(error)}` }
+    Object.assign(result, { node, to })
   }
+  try {
+    const mirror = nodeMirror(process.env)
+    if (mirror === undefined) return result
+    const indexUrl = `${mirror}/${INDEX_PATH}`
+    const index = await fetchBounded(indexUrl, INDEX, signal, text)
+    result.releases = securityReleases(index, from, withoutPassword(indexUrl))
+    const due = dueVersion(index, from, withoutPassword(indexUrl), now * 1000)
+    // An unmarked release that fails must not keep out the security release before it.
+    for (const version of new Set([due, result.releases.at(-1)?.version]))
+      if (version !== undefined && result.to === from) await take(mirror, version).catch(fail)
+  } catch (error) {
+    fail(error)
+  }
+  return causes.length === 0 ? result : { ...result, trouble: `Node stays at ${result.to}: ${causes.at(-1)}` }
 }
 
 function describeTrouble(error: unknown): string {

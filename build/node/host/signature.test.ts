@@ -54,6 +54,17 @@ t.test('a revoked key signs nothing, even with an earlier date', async t => {
   })
 })
 
+t.test("the user's copy of a key does not undo its revocation", async t => {
+  const { secret, armored } = await makeKey()
+  const { publicKey } = await revokeKey({ key: secret, date: new Date(NOW * 1000) })
+  const holding = (text: string) => ({ image: { keys: { node: { 'key.asc': text } } } })
+  const top = t.testdir({ orlop: holding(publicKey), own: holding(armored) })
+  const signed = await signRelease('sums', secret)
+  await t.rejects(verifiedSums(join(top, 'orlop'), signed, 'sums', NOW, join(top, 'own')), {
+    message: 'sums: invalid signature: Primary key is revoked',
+  })
+})
+
 t.test('a signature from the future points to the clock', async t => {
   const { secret, armored } = await makeKey()
   await t.rejects(verify(await trusting(t, { 'node/key.asc': armored }), secret, NOW + DAY), {

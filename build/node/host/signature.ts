@@ -1,27 +1,41 @@
+import { join } from 'node:path'
 import { type Key, readCleartextMessage, verify } from 'openpgp'
 import { UserError } from '#lib/errors.ts'
+import { namesIn } from '#lib/host/files.ts'
 import { readKeyFolder } from '../../deb/host/keys.ts'
-import { MIRROR_HINT, UPGRADE_HINT } from '../layout.ts'
+import { ownFolder } from '../../host/data.ts'
+import { MIRROR_HINT } from '../layout.ts'
 
 /** Node's keys lie apart from Debian's, so that neither project can sign for the other. */
 const KEYS = 'image/keys/node'
+const KEY_HINT = `if github.com/nodejs/release-keys has it, save it as ${KEYS}/NAME.asc in your folder (for a cluster, then run \`orlop cluster apply\`), or upgrade Orlop`
 
 /**
  * Returns the signed text of a clearsigned file, if one of Node's release keys has signed it.
  *
  * @param name how to call the file in messages
  * @param now seconds since the epoch
+ * @param folder the user's own, whose keys count beside Orlop's
  * @throws UserError
  */
-export async function verifiedSums(root: string, signed: string, name: string, now: number): Promise<string> {
-  const keys = (await readKeyFolder(root, KEYS)).map(withoutExpiry)
+export async function verifiedSums(
+  root: string,
+  signed: string,
+  name: string,
+  now: number,
+  folder: string = ownFolder(root),
+): Promise<string> {
+  const hasOwn = folder !== root && (await namesIn(join(folder, KEYS))).some(one => one.endsWith('.asc'))
+  // The first copy of a key decides, so the user's cannot undo a revocation that came with Orlop.
+  const all = [...(await readKeyFolder(root, KEYS)), ...(hasOwn ? await readKeyFolder(folder, KEYS) : [])]
+  const keys = all.map(withoutExpiry)
   try {
     const message = await readCleartextMessage({ cleartextMessage: signed })
     const signers = message.getSigningKeyIDs()
     if (signers.length > 0 && !signers.some(id => keys.some(key => key.getKeys(id).length > 0)))
       throw new UserError(
         `${name}: is signed by the key ${signers[0]!.toHex().toUpperCase()}, which is not in ${KEYS}`,
-        UPGRADE_HINT,
+        KEY_HINT,
       )
     const { signatures, data } = await verify({ message, verificationKeys: keys, date: new Date(now * 1000) })
     await Promise.any(signatures.map(({ verified }) => verified))
