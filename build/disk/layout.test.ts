@@ -1,7 +1,7 @@
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'
 import { encodeGpt, SECTOR } from './gpt.ts'
-import { checkEspSize, checkSlotSize, LABELS, planLayout, TYPES } from './layout.ts'
+import { checkEspSize, checkFit, checkSlotSize, LABELS, planLayout, TYPES } from './layout.ts'
 import { derivedUuid } from './uuid.ts'
 
 const MIB = 1 << 20
@@ -51,4 +51,19 @@ t.test('too small is said with numbers and what to do', async t => {
   checkEspSize(128 * MIB, 32 * MIB)
   t.throws(() => checkEspSize(128 * MIB, 33 * MIB), /132 MiB/)
   t.throws(() => planLayout({ ...SIZES, oem: MIB + 1 }, 'seed'), /OEM: 1048577 bytes are not whole MiB/)
+})
+
+t.test('fixes may fill the real partitions, with a warning for the last tenth', async t => {
+  const fit = (root: number, boot: number): string[] => {
+    const found: string[] = []
+    checkFit(SIZES, { root, boot, loader: 4 * MIB }, (_, finding) => found.push(finding))
+    return found
+  }
+  t.strictSame(fit(460 * MIB, 54 * MIB), [])
+  t.strictSame(fit(512 * MIB, 60 * MIB), [
+    'the root file system takes 512 MiB, and a slot has room for 512 MiB',
+    'two kernels with their initrds take 120 MiB, and the ESP has room for 120 MiB',
+  ])
+  t.throws(() => fit(512 * MIB + 1, 0), /takes 513 MiB, and a slot has room for 512 MiB/)
+  t.throws(() => fit(0, 60 * MIB + 1), /take 121 MiB, and the ESP has room for 120 MiB/)
 })

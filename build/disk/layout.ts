@@ -1,6 +1,7 @@
 import { ARCHITECTURES, type Arch, DEFAULT_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Recipe } from '../rootfs/recipe.ts'
+import type { Tolerate } from '../tolerance.ts'
 import { type Gpt, type GptPartition, SECTOR } from './gpt.ts'
 import { derivedUuid } from './uuid.ts'
 
@@ -92,6 +93,38 @@ export function checkEspSize(espSize: number, bootFilesOfOneSlot: number, loader
   const content = 2 * (bootFilesOfOneSlot - microcode) + loader + (2 * microcode) / GROWTH_FACTOR
   const what = `the boot loader with two kernels and initrds${microcode > 0 ? ' (microcode at half its size)' : ''}`
   checkRoom(what, 'esp', espSize, content, GROWTH_FACTOR)
+}
+
+/** The tables and folders of FAT, the small files of both slots, and a boot loader that is older and larger. */
+const ESP_RESERVE = 4 * MIB
+/** A partition that is fuller than this gets a warning. */
+const FULL_SHARE = 0.9
+
+/**
+ * `checkFit` compares a release of fixes with the real partitions: the room that `GROWTH_FACTOR` has kept is for it.
+ * Each slot gets half of the ESP, so any two releases that have passed fit beside each other.
+ *
+ * @param bytes `boot` is one kernel with its initrd
+ * @throws UserError if machines could not install it
+ */
+export function checkFit(
+  sizes: Recipe['sizes'],
+  bytes: { root: number; boot: number; loader: number },
+  tolerate?: Tolerate,
+): void {
+  for (const [what, place, needed, room] of [
+    ['the root file system takes', 'a slot', bytes.root, sizes.slot],
+    [
+      'two kernels with their initrds take',
+      'the ESP',
+      2 * bytes.boot,
+      sizes.esp - bytes.loader - ESP_RESERVE,
+    ],
+  ] as const) {
+    const finding = `${what} ${Math.ceil(needed / MIB)} MiB, and ${place} has room for ${Math.floor(room / MIB)} MiB`
+    if (needed > room) throw new UserError(finding, 'upgrade Orlop, or take a smaller variant')
+    if (needed > FULL_SHARE * room) tolerate?.('size', finding)
+  }
 }
 
 function checkRoom(what: string, key: string, available: number, content: number, times: number): void {

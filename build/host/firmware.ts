@@ -1,4 +1,3 @@
-import { UserError } from '#lib/errors.ts'
 import type { PackageContents } from '../deb/host/unpack.ts'
 import { type FirmwareNames, firmwareProblems, pickFirmware } from '../kernel/firmware.ts'
 import { readFirmwareNames } from '../kernel/host/firmware.ts'
@@ -7,6 +6,7 @@ import { encodeMicrocode } from '../kernel/microcode.ts'
 import type { Content, TreeEntry } from '../rootfs/entry.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import type { Tree } from '../rootfs/tree.ts'
+import { type Tolerate, warnOrThrow } from '../tolerance.ts'
 import type { Variant } from '../variants/variant.ts'
 import type { Inputs } from './inputs.ts'
 
@@ -55,18 +55,22 @@ export function checkFirmware(
     lock: 'shipped' | 'own' | 'refreshed'
   },
   note: (line: string) => void,
+  tolerate?: Tolerate,
 ): void {
   const { variant, modules } = inputs
   const { lacking, stale } = firmwareProblems(names, root, modules.waivedFirmware ?? [])
   // A variant that names no firmware package may be older than this check.
   const isStrict = variant
     ? lock !== 'refreshed' && variant.add.firmware !== undefined && variant.drop.firmware === undefined
-    : lock === 'shipped'
+    : lock === 'shipped' || tolerate !== undefined
   const cure = variant
     ? `add its package to "add.firmware" in image/variants/${variant.id}.json, or the files to "waivedFirmware" there`
     : 'add its package to the group "firmware" of image/packages.json, or the files to "waivedFirmware" in kernel-config/modules.json'
-  if (isStrict && lacking !== undefined) throw new UserError(lacking, cure)
-  if (isStrict && stale !== undefined) throw new UserError(stale, 'remove it')
+  if (isStrict) {
+    if (lacking !== undefined) warnOrThrow(tolerate, 'firmware', lacking, cure)
+    if (stale !== undefined) warnOrThrow(tolerate, 'files', stale, 'remove it')
+    return
+  }
   if (lacking !== undefined) note(`${lacking}: these devices may not work${variant ? `; ${cure}` : ''}`)
   if (stale !== undefined && variant !== undefined) note(`${stale}: remove it`)
 }

@@ -13,8 +13,7 @@ import { archOf, type Lock, lockPath } from '../deb/lock.ts'
 import { type ImageFiles, imagesOf, writeImages } from '../disk/host/images.ts'
 import type { Format, Kit } from '../formats/host/formats.ts'
 import { fileBlob } from '../fs/host/blob.ts'
-import { hasRootImage, makeRootImage, type RootImage } from '../fs/host/erofs.ts'
-import { hasInitrd, type InitrdParts, makeInitrd } from '../initrd/host/initrd.ts'
+import type { InitrdParts } from '../initrd/host/initrd.ts'
 import { firmwareEntries } from '../kernel/firmware.ts'
 import { type KitFiles, type KitParts, makeKits } from '../kits/host/kits.ts'
 import { replacingNode } from '../node/host/locked.ts'
@@ -24,27 +23,24 @@ import { keysFolder } from '../release/host/keyring.ts'
 import type { SlotParts } from '../release/host/write.ts'
 import { hashOf, sizeOf } from '../rootfs/content.ts'
 import type { Content } from '../rootfs/entry.ts'
-import { BINARY_PATH, composeRoot, type Root, SBOM_PATH } from '../rootfs/host/compose.ts'
+import { composeRoot, type Root } from '../rootfs/host/compose.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import { treeDigest } from '../rootfs/host/texts.ts'
 import { signSlot } from '../secure-boot/host/slot.ts'
 import type { Owner } from '../secure-boot/owner.ts'
 import { signProgram } from '../secure-boot/program.ts'
-import { together } from '../together.ts'
+import type { Tolerate } from '../tolerance.ts'
 import { VARIANTS } from '../variants/host/read.ts'
 import { checkCanEncrypt, variantLock } from '../variants/lock.ts'
 import { orlopOfImage } from './commit.ts'
+import { compress, ROOT_DOCUMENT_PATH, type System, withoutStaleRules } from './compress.ts'
 import { holderOf } from './data.ts'
 import { checkFirmware } from './firmware.ts'
 import { type Inputs, readInputs } from './inputs.ts'
 import { noteOnce } from './notes.ts'
 import { type BuildContext, type Parts, prepareParts } from './parts.ts'
 
-/** The path of the root document, which is a machine's root of trust. */
-const ROOT_DOCUMENT_PATH = 'usr/share/orlop/root.json'
-
-/** The files that change between releases even when no package does. */
-const LATE_FILES = [BINARY_PATH, 'usr/lib/os-release', ROOT_DOCUMENT_PATH, SBOM_PATH]
+export type { System }
 
 export interface BuildOptions {
   /** The repository whose image/, kernel-config/, daemons/ and update-engine/ are built. */
@@ -87,6 +83,8 @@ export interface BuildOptions {
   isOutline?: boolean
   /** Builds from this lock, which was resolved for the variant and the extensions, and not from the repository's. */
   lock?: Lock | undefined
+  /** For a lock that no developer has seen: takes the findings that leave a working image, which then do not stop the build. */
+  tolerate?: Tolerate | undefined
 }
 
 export interface BuildResult {
@@ -167,7 +165,7 @@ export interface Prepared {
 
 /** Collects the parts of an image, before anything is compressed. @throws UserError as `buildImage` */
 export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise<Prepared> {
-  const { root, cache, progress, signal } = options
+  const { root, cache, progress, signal, tolerate } = options
   const keyring = await openKeys(options.keys ?? keysFolder())
   const inputs = await readInputs(
     root,
@@ -185,14 +183,15 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
   const supply = supplyOf(root, options)
   const fallback = { root, cache, progress, signal, supply }
   const all = mayRefresh ? await fetchImageOrRefresh(tracked, variant, fallback) : tracked
-  const lock = variant ? variantLock(all, variant) : all
+  const lock = variant ? variantLock(all, variant, tolerate) : all
   // A given lock is a refreshed one, so its tools may be too.
   const toolsLock = await lockOfTools(lock, mayRefresh || options.lock !== undefined, fallback)
   const { context, ...parts } = await prepareParts(
-    { root, lock, toolsLock, inputs, isOutline: options.isOutline === true },
+    { root, lock, toolsLock, inputs, isOutline: options.isOutline === true, tolerate },
     { cache, mirrors: supply(lock), progress, signal },
   )
-  const composed = await composeSystem(root, lock, inputs, parts)
+  const composed = await composeSystem(root, lock, inputs, parts, tolerate)
+  if (tolerate) inputs.recipe.erofs = withoutStaleRules(inputs.recipe.erofs, composed.tree, tolerate)
   composed.tree.put({
     type: 'file',
     path: ROOT_DOCUMENT_PATH,
@@ -205,7 +204,7 @@ export async function prepareSystem(options: Omit<BuildOptions, 'out'>): Promise
   })
   const { names, microcode } = parts.firmware
   const kind = all !== tracked ? 'refreshed' : holderOf(root, lockPath(arch)) === root ? 'shipped' : 'own'
-  checkFirmware(composed.tree, { names: names.all, inputs, lock: kind }, note)
+  checkFirmware(composed.tree, { names: names.all, inputs, lock: kind }, note, tolerate)
   const initrd: InitrdParts = {
     busybox: parts.busybox,
     root: composed.tree,
@@ -224,7 +223,13 @@ function signedKernel(kernel: Content, owner: Owner | undefined): Content {
     : { kind: 'bytes', bytes: signProgram(readContent(kernel), 'the kernel', owner) }
 }
 
-async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Parts): Promise<Root> {
+async function composeSystem(
+  root: string,
+  lock: Lock,
+  inputs: Inputs,
+  parts: Parts,
+  tolerate: Tolerate | undefined,
+): Promise<Root> {
   const { binary, kernel, modules } = parts
   // A firmware package that is in the root as a whole is not added again.
   const firmware = parts.firmware.packages.filter(one => !lock.groups.root?.includes(one.package.name))
@@ -252,19 +257,10 @@ async function composeSystem(root: string, lock: Lock, inputs: Inputs, parts: Pa
     recipe: inputs.recipe,
     orlop: orlopOfImage(root),
     lock: { ...lock, groups: { ...lock.groups, root: packages.map(one => one.package.name) } },
+    tolerate,
     variant: inputs.variant,
     variantsFolder: join(holderOf(root, `${VARIANTS}/${inputs.variant?.add.files ?? ''}`), VARIANTS),
   })
-}
-
-/** All that a machine runs, before anything is compressed. */
-export interface System {
-  inputs: Inputs
-  composed: Root
-  initrd: InitrdParts
-  vmlinuz: Content
-  /** The files of root and disk get this time, in seconds since the epoch. */
-  time: number
 }
 
 async function writeSystem(
@@ -296,6 +292,7 @@ async function writeSystem(
         words,
         time,
         isQuick,
+        mayFill: options.tolerate !== undefined,
         owner: options.owner,
         encryptsState: options.encryptsState,
       },
@@ -327,29 +324,6 @@ async function writeSystem(
     binary,
   }
   return { result, parts, context }
-}
-
-async function compress(
-  system: System,
-  options: Pick<BuildOptions, 'quick'>,
-  context: BuildContext,
-): Promise<{ isQuick: boolean; root: RootImage; initrd: Content }> {
-  const { isQuick, ...requests } = chooseCompression(system, options, context)
-  const { root, packed } = await together(context.signal, {
-    root: signal => makeRootImage(requests.root, { ...context, signal }),
-    packed: () => makeInitrd(requests.initrd, context),
-  })
-  return { isQuick, root, initrd: { kind: 'blob', ...packed } }
-}
-
-/** Chooses the release compression, unless a quick build is requested and the release image is not built yet. */
-function chooseCompression(system: System, options: Pick<BuildOptions, 'quick'>, context: BuildContext) {
-  const { initrd, inputs, composed } = system
-  const { erofs, quick } = inputs.recipe
-  const root = { tree: composed.tree, settings: erofs, late: LATE_FILES, time: system.time }
-  if (!options.quick || quick === undefined || (hasRootImage(root, context) && hasInitrd(initrd, context)))
-    return { isQuick: false, root, initrd }
-  return { isQuick: true, root: { ...root, settings: quick }, initrd: { ...initrd, isQuick: true } }
 }
 
 /** `identityOf` names the system, however it is compressed. */

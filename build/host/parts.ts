@@ -15,6 +15,7 @@ import { pinnedNodeOf } from '../node/host/npm.ts'
 import type { Content, FileEntry, TreeEntry } from '../rootfs/entry.ts'
 import { readContent } from '../rootfs/host/read-content.ts'
 import { together } from '../together.ts'
+import type { Tolerate } from '../tolerance.ts'
 import { Tools } from '../tools/host/tools.ts'
 import { type Firmware, prepareFirmware } from './firmware.ts'
 import type { Inputs } from './inputs.ts'
@@ -44,7 +45,14 @@ export interface Parts {
 
 /** Fetches, unpacks and packs whatever the cache lacks of the parts. */
 export async function prepareParts(
-  request: { root: string; lock: Lock; inputs: PartInputs; isOutline?: boolean; toolsLock?: Lock },
+  request: {
+    root: string
+    lock: Lock
+    inputs: PartInputs
+    isOutline?: boolean
+    toolsLock?: Lock
+    tolerate?: Tolerate | undefined
+  },
   without: Omit<BuildContext, 'tools'>,
 ): Promise<Parts & { context: BuildContext }> {
   const { root, lock, inputs, toolsLock = lock } = request
@@ -76,7 +84,7 @@ export async function prepareParts(
       const kernel = await unpack('kernel', 'the kernel', signal)
       const busybox = fileOf(await unpack('initrd', 'busybox', signal), 'usr/bin/busybox', 'bin/busybox')
       const { prepared, packages, whole } = await together(signal, {
-        prepared: signal => prepareKernel(kernel, inputs, { ...context, signal }),
+        prepared: signal => prepareKernel(kernel, inputs, { ...context, signal }, request.tolerate),
         packages: signal => unpack('root', 'packages', signal),
         whole: signal =>
           unpackPackages(firmwareOf(lock), debs, { ...context, xz, title: 'firmware', signal }),
@@ -98,6 +106,7 @@ async function prepareKernel(
   contents: PackageContents[],
   inputs: PartInputs,
   context: BuildContext,
+  tolerate: Tolerate | undefined,
 ): Promise<Pick<Parts, 'kernel' | 'modules'>> {
   const found = contents.find(item => item.entries.some(entry => entry.path.startsWith('boot/vmlinuz-')))
   if (found === undefined) {
@@ -108,13 +117,15 @@ async function prepareKernel(
   }
   const kernel = kernelParts(found)
   const configText = Buffer.from(readContent(kernel.config.content)).toString('utf8')
-  checkKernelConfig(inputs.options, configText, kernel.version)
+  checkKernelConfig(inputs.options, configText, kernel.version, tolerate)
   const select = (form: 'image' | 'initrd') =>
     selectModules(
       {
         kernel: found,
         rules: inputs.modules[form],
         drop: inputs.modules.drop,
+        essential: inputs.modules.essential,
+        tolerate,
         form,
         where: `kernel-config/modules.json: ${form}`,
       },

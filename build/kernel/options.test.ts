@@ -18,6 +18,19 @@ t.test('a kernel that keeps the rules passes', async t => {
   t.doesNotThrow(() => checkKernelConfig(rules, GOOD, '6.12'))
 })
 
+t.test('only the loss of an expendable option is tolerated', async t => {
+  const all = { ...rules, expendable: [{ why: 'cards', options: ['IGB'] }] }
+  const found: string[] = []
+  const check = (config: string) => checkKernelConfig(all, config, '6.12', (_, line) => found.push(line))
+  t.throws(() => checkKernelConfig(all, GOOD, '6.12'), /CONFIG_IGB must be y or m/)
+  check(GOOD)
+  check(`${GOOD}CONFIG_IGB=m`)
+  t.throws(() => check(GOOD.replace('CONFIG_NAMESPACES=y', '')), /NAMESPACES must be y or m/)
+  t.throws(() => check(GOOD.replace('DEVTMPFS=y', 'DEVTMPFS=m')), /DEVTMPFS must be y but/)
+  t.throws(() => check(`${GOOD}CONFIG_KASAN=y`), /KASAN must not be set/)
+  t.strictSame(found, ['CONFIG_IGB is not set (cards)'])
+})
+
 t.test('each broken rule is named with its reason', async t => {
   const bad = 'CONFIG_NAMESPACES=y\nCONFIG_OVERLAY_FSX=m\nCONFIG_DEVTMPFS=m\nCONFIG_KASAN=y\n'
   t.strictSame(findBrokenOptions(rules, parseKernelConfig(bad)), [

@@ -2,6 +2,7 @@ import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import { isObject } from '#lib/object.ts'
 import { parseForArch } from '../for-arch.ts'
+import type { Tolerate } from '../tolerance.ts'
 import { nearest } from './nearest.ts'
 
 /** Options with the reason for them, without the prefix `CONFIG_`. */
@@ -14,13 +15,15 @@ interface OptionGroup {
 export interface OptionRules {
   /** Must be `y` or `m`. */
   required: OptionGroup[]
+  /** Like `required`, but the image works and is as safe without them, so their loss can be tolerated. */
+  expendable?: OptionGroup[]
   /** Must be `y`. */
   builtin: OptionGroup[]
   /** Must be absent or not set. */
   forbidden: OptionGroup[]
 }
 
-const SECTIONS = ['required', 'builtin', 'forbidden'] as const
+const SECTIONS = ['required', 'expendable', 'builtin', 'forbidden'] as const
 
 /** Reads the rules; `file` is named in errors. */
 export function parseOptionRules(text: string, file: string, arch?: Arch): OptionRules {
@@ -32,7 +35,12 @@ export function parseOptionRules(text: string, file: string, arch?: Arch): Optio
     }
   }
   const group = (key: string) => parseGroups(key in object ? object[key] : [], `${file}: ${key}`)
-  return { required: group('required'), builtin: group('builtin'), forbidden: group('forbidden') }
+  return {
+    required: group('required'),
+    ...('expendable' in object && { expendable: group('expendable') }),
+    builtin: group('builtin'),
+    forbidden: group('forbidden'),
+  }
 }
 
 function parseGroups(value: unknown, where: string): OptionGroup[] {
@@ -78,15 +86,28 @@ export function findBrokenOptions(rules: OptionRules, config: Map<string, string
       }
     }
   }
-  check(rules.required, 'must be y or m', value => value === 'y' || value === 'm')
+  check(
+    [...rules.required, ...(rules.expendable ?? [])],
+    'must be y or m',
+    value => value === 'y' || value === 'm',
+  )
   check(rules.builtin, 'must be y', value => value === 'y')
   check(rules.forbidden, 'must not be set', value => value === undefined)
   return broken
 }
 
 /** Throws one line naming the options that this kernel gets wrong. */
-export function checkKernelConfig(rules: OptionRules, configText: string, kernel: string): void {
-  const broken = findBrokenOptions(rules, parseKernelConfig(configText))
+export function checkKernelConfig(
+  rules: OptionRules,
+  configText: string,
+  kernel: string,
+  tolerate?: Tolerate,
+): void {
+  const config = parseKernelConfig(configText)
+  const broken = findBrokenOptions(tolerate ? { ...rules, expendable: [] } : rules, config)
   if (broken.length > 0)
     throw new UserError(`kernel ${kernel}: ${broken.join('; ')}`, 'see kernel-config/options.json')
+  for (const { why, options } of rules.expendable ?? [])
+    for (const option of options)
+      if (!config.has(option)) tolerate?.('kernel', `CONFIG_${option} is not set (${why})`)
 }

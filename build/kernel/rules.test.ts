@@ -81,3 +81,28 @@ t.test('the nearest name', async t => {
   t.equal(nearest('e1000f', ['e1000e', 'igb', 'e100']), 'e1000e')
   t.equal(nearest('zzzzzz', ['e1000e', 'igb']), undefined)
 })
+
+t.test('a module that has gone is tolerated, unless it is essential', async t => {
+  const found: string[] = []
+  const tolerate = (topic: string, finding: string) => found.push(`${topic}: ${finding}`)
+  const drop = [{ names: ['old'], place: 'image/variants/lab.json' }]
+  const choose = (essential: string[]) =>
+    chooseModules(rule(['ahci', 'gone'], ['left']), index, 'rules', drop, { tolerate, essential })
+  t.strictSame(choose(['ahci']).map(moduleName), ['ahci', 'libata'])
+  t.strictSame(found, [
+    'files: image/variants/lab.json: the kernel has no module old',
+    'files: the kernel has no module left',
+    'kernel: the kernel has no module gone',
+  ])
+  t.throws(() => choose(['gone']), /this kernel has no module 'gone'/)
+})
+
+t.test('each essential module is spelt as a rule spells it', async t => {
+  const text = await readFile(new URL('../../kernel-config/modules.json', import.meta.url), 'utf8')
+  const { image, initrd, essential } = parseModuleRules(text, 'modules.json')
+  const named = [...image, ...initrd].flatMap(({ modules }) => modules)
+  t.strictSame(
+    essential!.filter(name => !named.includes(name)),
+    [],
+  )
+})

@@ -3,6 +3,7 @@ import { UserError } from '#lib/errors.ts'
 import { isObject } from '#lib/object.ts'
 import { parseForArch } from '../for-arch.ts'
 import { checkPatterns, compileGlob, expandBraces, isGlob } from '../rootfs/glob.ts'
+import { placed, type Tolerate, type Topic } from '../tolerance.ts'
 import type { FirmwareWaiver } from './firmware.ts'
 import { closeOverDependencies, type ModuleIndex, moduleName } from './index.ts'
 import { nearest } from './nearest.ts'
@@ -34,18 +35,26 @@ export interface ModuleRules {
   initrd: ModuleRule[]
   /** Modules to drop from both. A module that matches a pattern stays if another one needs it. */
   drop?: ModuleDrop[]
+  /** Modules without which most machines do not start, or run no containers. A kernel that lacks one is never tolerated. */
+  essential?: string[]
   /** Firmware files that the modules name and no package has. */
   waivedFirmware?: FirmwareWaiver[]
+}
+
+export interface ModuleTolerance {
+  tolerate?: Tolerate | undefined
+  essential?: readonly string[] | undefined
 }
 
 /** Reads `kernel-config/modules.json`; `file` is named in errors. */
 export function parseModuleRules(text: string, file: string, arch?: Arch): ModuleRules {
   const data = parseForArch(text, file, arch)
   const object = asObject(data, file)
-  rejectUnknown(object, ['image', 'initrd', 'waivedFirmware'], file)
+  rejectUnknown(object, ['image', 'initrd', 'essential', 'waivedFirmware'], file)
   const rules = {
     image: parseList(object.image, `${file}: image`),
     initrd: parseList(object.initrd, `${file}: initrd`),
+    ...(object.essential !== undefined && { essential: asPatterns(object.essential, `${file}: essential`) }),
   }
   if (object.waivedFirmware === undefined) return rules
   return { ...rules, waivedFirmware: parseWaivers(object.waivedFirmware, `${file}: waivedFirmware`) }
@@ -117,9 +126,12 @@ export function chooseModules(
   index: ModuleIndex,
   where: string,
   drop: ModuleDrop[] = [],
+  { tolerate, essential = [] }: ModuleTolerance = {},
 ): string[] {
+  const unwanted = (pattern: string, place: string) =>
+    resolvePattern(pattern, index, place, tolerate, 'files')
   const dropped = new Set(
-    drop.flatMap(({ names, place }) => names.flatMap(pattern => resolvePattern(pattern, index, place))),
+    drop.flatMap(({ names, place }) => names.flatMap(pattern => unwanted(pattern, place))),
   )
   const banned = new Set(drop.flatMap(({ names }) => names.filter(name => !isGlob(name)).map(moduleName)))
   const needsBanned = (path: string): boolean =>
@@ -127,11 +139,10 @@ export function chooseModules(
   const wanted = new Set<string>()
   for (const [position, rule] of rules.entries()) {
     const place = rule.place ?? `${where}[${position}]`
-    const excluded = new Set(
-      rule.except.flatMap(pattern => resolvePattern(pattern, index, `${place}.except`)),
-    )
+    const excluded = new Set(rule.except.flatMap(pattern => unwanted(pattern, `${place}.except`)))
     for (const pattern of rule.modules) {
-      for (const path of resolvePattern(pattern, index, `${place}.modules`)) {
+      const lenient = essential.includes(pattern) ? undefined : tolerate
+      for (const path of resolvePattern(pattern, index, `${place}.modules`, lenient, 'kernel')) {
         if (excluded.has(path) || dropped.has(path) || (rule.optional && needsBanned(path))) continue
         wanted.add(path)
       }
@@ -155,7 +166,13 @@ function checkUnneeded(name: string, chosen: string[], index: ModuleIndex, place
 }
 
 /** A pattern that matches nothing is a mistake or a module that a new kernel renamed: both must be seen. */
-function resolvePattern(pattern: string, index: ModuleIndex, where: string): string[] {
+function resolvePattern(
+  pattern: string,
+  index: ModuleIndex,
+  where: string,
+  tolerate: Tolerate | undefined,
+  topic: Topic,
+): string[] {
   const byPath = pattern.includes('/')
   const matches = compileGlob(byPath ? pattern : pattern.replaceAll('-', '_'))
   const found: string[] = []
@@ -165,6 +182,10 @@ function resolvePattern(pattern: string, index: ModuleIndex, where: string): str
   }
   if (found.length > 0) return found
   if (!byPath && [...index.builtin].some(name => matches.test(name))) return []
+  if (tolerate) {
+    tolerate(topic, placed(where, `the kernel has no module ${pattern}`))
+    return []
+  }
   const guess = nearest(pattern.replaceAll('-', '_'), byPath ? [] : [...index.paths.keys()])
   throw new UserError(
     `${where}: this kernel has no module '${pattern}'`,

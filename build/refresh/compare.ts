@@ -39,7 +39,8 @@ export const NEEDED_GROUPS = [...SHIPPED_GROUPS, 'tools', TARGET_GROUP, 'takeove
 
 /** `contentsOf` picks the packages that reach machines. */
 export function contentsOf(lock: Lock, { variant, extensions }: Use, node: string): Contents {
-  const { groups } = variant ? variantLock(lock, variant) : lock
+  // The build tells of a dropped package that is gone anyway.
+  const { groups } = variant ? variantLock(lock, variant, () => undefined) : lock
   const names = [...SHIPPED_GROUPS, ...extensions.map(groupOfExtension)].flatMap(name => groups[name] ?? [])
   return { lock, shipped: [...new Set(names)].sort(), node }
 }

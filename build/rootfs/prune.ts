@@ -1,5 +1,6 @@
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { placed, type Tolerate } from '../tolerance.ts'
 import { expandBraces } from './glob.ts'
 import { parseStrict } from './strict.ts'
 import { parentOf, type Tree } from './tree.ts'
@@ -41,12 +42,14 @@ export function parsePruneRules(text: string, file: string, arch?: Arch): PruneR
  *
  * @throws UserError when a pattern, or one of the choices in it, finds nothing: it is stale, or somebody mistyped it
  */
-export function pruneTree(tree: Tree, rules: PruneRule[], file: string): void {
+export function pruneTree(tree: Tree, rules: PruneRule[], file: string, tolerate?: Tolerate): void {
   const stale: string[] = []
   for (const rule of rules) {
     const find = (pattern: string) => {
       const found = tree.glob(pattern)
-      if (found.length === 0 && !rule.optional) stale.push(`"${pattern}" (${rule.reason})`)
+      if (found.length > 0 || rule.optional) return found
+      if (tolerate) tolerate('files', placed(file, `no package has ${pattern}`))
+      else stale.push(`"${pattern}" (${rule.reason})`)
       return found
     }
     const kept = new Set(rule.keep.flatMap(expandBraces).flatMap(find))

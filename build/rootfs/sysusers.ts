@@ -1,4 +1,6 @@
+import { createHash } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'
+import type { Tolerate } from '../tolerance.ts'
 import { type Accounts, parseId, parseName } from './accounts.ts'
 
 /**
@@ -20,6 +22,8 @@ export type SysusersLine =
   | { type: 'member'; name: string; group: string; place: string }
 
 const NO_LOGIN = '/usr/sbin/nologin'
+/** Orlop's own numbers lie below these, and a machine counts its own system accounts down from 999. */
+const DERIVED_IDS = { first: 600, count: 300 }
 
 /**
  * Parses one sysusers.d file. `u! … ` (locked) means the same here: nobody has a password anyway. Ranges (`r`)
@@ -79,6 +83,8 @@ export interface FixedIds {
  * Adds what the lines ask for. An account that exists already stays as it is: the first definition counts.
  *
  * @param idsFile name of the id table for messages
+ * @param tolerate lets an account that the table lacks have its `derivedId`. That is added to `ids`, so that the
+ * extensions of a release cannot give it out again
  * @throws UserError when an account without a number of its own is missing in the id table
  */
 export function applySysusers(
@@ -86,24 +92,53 @@ export function applySysusers(
   lines: SysusersLine[],
   ids: FixedIds,
   idsFile: string,
+  tolerate?: Tolerate,
 ): void {
   const { users, groups } = accounts
+  const fixedId = (kind: 'users' | 'groups', name: string, place: string): number => {
+    const listed = ids[kind].get(name) ?? (kind === 'groups' ? ids.users.get(name) : undefined)
+    if (listed !== undefined) return listed
+    const [id, account] = [derivedId(name), `the ${kind === 'users' ? 'user' : 'group'} ${name}`]
+    const holder = holderOf(id, name, ids)
+    // The next free number would depend on the other accounts, and could move with a later release.
+    if (holder !== undefined)
+      throw new UserError(
+        `${place} asks for ${account}, whose number ${id} belongs to ${holder}`,
+        `give the one that machines do not have yet a number from 501 to 599 in ${idsFile}`,
+      )
+    if (tolerate === undefined)
+      throw new UserError(
+        `${place} asks for ${account}, which has no number in ${idsFile}`,
+        `add "${name}": ${id} to its "${kind}"; builders may have released that number, and it must never change`,
+      )
+    tolerate('accounts', `${account} has the number ${id}`)
+    ids[kind].set(name, id)
+    return id
+  }
   const addGroup = (name: string, id: number | undefined, place: string) => {
-    if (!groups.has(name))
-      groups.set(name, { name, gid: id ?? fixedId('groups', name, place, ids, idsFile), members: [] })
+    if (!groups.has(name)) groups.set(name, { name, gid: id ?? fixedId('groups', name, place), members: [] })
   }
   // groups before users, members last: as systemd does, whatever the order of the files
   for (const line of lines) if (line.type === 'group') addGroup(line.name, line.id, line.place)
-  for (const line of lines) {
+  for (const line of [...lines, ...(tolerate ? lines.flatMap(impliedUser) : [])]) {
     if (line.type !== 'user' || users.has(line.name)) continue
     const { name, gecos, home, shell, place } = line
-    const uid = line.id ?? fixedId('users', name, place, ids, idsFile)
+    const uid = line.id ?? fixedId('users', name, place)
     if (line.group === undefined) addGroup(name, uid, place)
     const gid = typeof line.group === 'number' ? line.group : groups.get(line.group ?? name)?.gid
     if (gid === undefined) throw new UserError(`${place}: there is no group ${line.group}`)
     users.set(name, { name, uid, gid, gecos, home, shell })
   }
-  for (const line of lines) if (line.type === 'member') addMember(accounts, line.name, line.group, line.place)
+  for (const line of lines) {
+    if (line.type !== 'member') continue
+    if (tolerate) addGroup(line.group, undefined, line.place)
+    addMember(accounts, line.name, line.group, line.place)
+  }
+}
+
+/** systemd makes the user and the group of a membership if nothing else does. */
+function impliedUser({ type, name, place }: SysusersLine): SysusersLine[] {
+  return type === 'member' ? parseSysusers(`u ${name}`, '').map(line => ({ ...line, place })) : []
 }
 
 /** Puts a user into a group; both must be there. */
@@ -114,24 +149,17 @@ export function addMember(accounts: Accounts, user: string, group: string, place
   if (!found.members.includes(user)) found.members.push(user)
 }
 
-function fixedId(
-  kind: 'users' | 'groups',
-  name: string,
-  place: string,
-  ids: FixedIds,
-  idsFile: string,
-): number {
-  const id = ids[kind].get(name) ?? (kind === 'groups' ? ids.users.get(name) : undefined)
-  if (id !== undefined) return id
-  throw new UserError(
-    `${place} asks for ${kind === 'users' ? 'the user' : 'the group'} ${name}, which has no number in ${idsFile}`,
-    `add "${name}": ${nextFree(ids)} to its "${kind}"; a number once released must never change`,
-  )
+/**
+ * `derivedId` depends on the name alone, so each release and each builder gives an account the same number, in
+ * whatever order accounts come and go. Its results must never change, since files on STATE carry them.
+ */
+export function derivedId(name: string): number {
+  return DERIVED_IDS.first + (createHash('sha256').update(name).digest().readUInt32BE() % DERIVED_IDS.count)
 }
 
-/** The number to give out next: one above the highest given. */
-function nextFree(ids: FixedIds): number {
-  return Math.max(99, ...ids.users.values(), ...ids.groups.values()) + 1
+/** `holderOf` returns another account that has the number. */
+function holderOf(id: number, name: string, ids: FixedIds): string | undefined {
+  return [...ids.users, ...ids.groups].find(([other, its]) => its === id && other !== name)?.[0]
 }
 
 /** Accounts as sysusers.d text with every number fixed, so that a machine that adds them later uses the same. */

@@ -1,4 +1,4 @@
-import { UserError } from '#lib/errors.ts'
+import { type Tolerate, warnOrThrow } from '../tolerance.ts'
 import type { Accounts } from './accounts.ts'
 import type { Maker } from './put.ts'
 
@@ -10,9 +10,10 @@ const TMPFILES = 'usr/lib/tmpfiles.d/orlop-var.conf'
  * point. Later images cannot bring anything into a machine's /var this way, so the folders and links are written
  * down for systemd-tmpfiles too, which makes the missing ones at every boot.
  *
- * @throws UserError when a package has a file in /var: an update would never reach it
+ * @throws UserError when a package has a file in /var: an update would never reach it. If that is tolerated, a
+ * machine gets the file once
  */
-export function moveVar(maker: Maker, accounts: Accounts): void {
+export function moveVar(maker: Maker, accounts: Accounts, tolerate?: Tolerate): void {
   const { tree } = maker
   const entries = tree.list().filter(entry => entry.path.startsWith('var/'))
   const users = new Map([...accounts.users.values()].map(user => [user.uid, user.name]))
@@ -23,14 +24,23 @@ export function moveVar(maker: Maker, accounts: Accounts): void {
     else if (entry.type === 'directory') {
       const owner = `${users.get(entry.uid) ?? entry.uid} ${groups.get(entry.gid) ?? entry.gid}`
       lines.push(`d /${entry.path} ${entry.mode.toString(8).padStart(4, '0')} ${owner} -`)
-    } else
-      throw new UserError(
+    } else {
+      warnOrThrow(
+        tolerate,
+        'files',
         `${entry.path} (from ${entry.origin}) is a file in /var, which updates cannot reach`,
         'remove it in image/prune.json, or make it at boot with tmpfiles.d',
       )
+      lines.push(factoryLine(entry.path))
+    }
   }
   maker.directory(FACTORY)
   for (const entry of entries) tree.put({ ...entry, path: FACTORY + entry.path.slice('var'.length) })
   for (const child of tree.children('var')) tree.remove(child.path)
   maker.file(TMPFILES, `${lines.join('\n')}\n`)
+}
+
+/** `factoryLine` has systemd-tmpfiles copy a file from usr/share/factory, unless the machine has it. */
+export function factoryLine(path: string): string {
+  return `C "/${path}" - - - -`
 }

@@ -16,6 +16,7 @@ export function variantModules(rules: ModuleRules, variant: Variant): ModuleRule
     image: [...rules.image, ...add.modules.map(ruleOf), ...early],
     initrd: [...rules.initrd, ...early],
     drop: drop.modules,
+    ...(rules.essential && { essential: rules.essential }),
   }
   // The build of the default image detects the stale ones among its waivers.
   const inherited = (rules.waivedFirmware ?? []).map(waiver => ({ ...waiver, isOptional: true }))

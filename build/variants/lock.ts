@@ -2,6 +2,7 @@ import { UserError } from '#lib/errors.ts'
 import { FIRMWARE, type Lock } from '../deb/lock.ts'
 import { type Request, requestHash } from '../deb/request.ts'
 import { nearestOf } from '../rootfs/strict.ts'
+import { type Tolerate, warnOrThrow } from '../tolerance.ts'
 import type { Choice, Variant } from './variant.ts'
 
 /** The group of the lock that has what a variant adds. */
@@ -71,9 +72,9 @@ export function fitsRequest(
  *
  * @throws UserError when a package is dropped that the default image does not have
  */
-export function variantLock(lock: Lock, variant: Variant): Lock {
+export function variantLock(lock: Lock, variant: Variant, tolerate?: Tolerate): Lock {
   const changed = (group: string, drop: readonly Choice[], added: string): string[] => {
-    const dropped = droppedFrom(lock, group, drop)
+    const dropped = droppedFrom(lock, group, drop, tolerate)
     const kept = (lock.groups[group] ?? []).filter(name => !dropped.has(name))
     return [...new Set([...kept, ...(lock.groups[added] ?? [])])].sort()
   }
@@ -96,13 +97,15 @@ export function checkCanEncrypt({ id, drop }: Variant): void {
     )
 }
 
-function droppedFrom(lock: Lock, group: string, drop: readonly Choice[]): Set<string> {
+function droppedFrom(lock: Lock, group: string, drop: readonly Choice[], tolerate?: Tolerate): Set<string> {
   const members = lock.groups[group] ?? []
   for (const { names, place } of drop) {
     const name = names.find(name => !members.includes(name))
     if (name === undefined) continue
     const nearest = nearestOf(name, members)
-    throw new UserError(
+    warnOrThrow(
+      tolerate,
+      'files',
       `${place}: the default image has no package ${name}`,
       nearest ? `did you mean ${nearest}?` : `image/packages.lock.json lists them under groups.${group}`,
     )

@@ -134,6 +134,7 @@ export const LISTED: readonly Listed[] = [
     seconds: 3,
     of: ['build/cluster'],
   },
+  { path: 'test/refresh/changed.test.ts', needs: 'processes', tier: 'long', seconds: 400, of: IMAGE },
   { path: 'test/refresh/room.test.ts', needs: 'processes', tier: 'quick', seconds: 3, of: ['build/cluster'] },
   { path: 'test/release/mirrors.test.ts', needs: 'processes', tier: 'long', seconds: 12, of: DOWNLOADS },
   {

@@ -12,6 +12,7 @@ import type { Lock } from '../../deb/lock.ts'
 import { makeExtensions } from '../../extensions/host/build.ts'
 import { readData } from '../../host/data.ts'
 import { buildSlot } from '../../host/image.ts'
+import { noteOnce } from '../../host/notes.ts'
 import { offerText } from '../../release/channel-lines.ts'
 import { checkChannelName } from '../../release/host/folder.ts'
 import {
@@ -27,6 +28,7 @@ import { TRIALS_KEPT, unusedTrials } from '../../release/host/trials.ts'
 import { checkNotes, NOTES_BYTES_MAX } from '../../release/notes.ts'
 import { trialBase, trialVersion } from '../../release/trial.ts'
 import { parseStrict } from '../../rootfs/strict.ts'
+import { Findings } from '../../tolerance.ts'
 import { readVariant } from '../../variants/host/read.ts'
 import { takesExtensions } from '../../variants/variant.ts'
 import { defaultImageVersion } from '../../version.ts'
@@ -240,9 +242,12 @@ async function make(
   let owner: ReturnType<typeof ownerOf> | undefined
   const build = async (version: string, lock?: Lock) => {
     owner ??= ownerOf(parsed)
-    const common = { ...where, version, lock, keys: keyFolders(parsed).folder }
+    const findings = lock && new Findings()
+    const common = { ...where, version, lock, tolerate: findings?.tolerate, keys: keyFolders(parsed).folder }
     const parts = await buildSlot({ ...common, owner: await owner, variant, quick })
-    return { ...parts, extensions: await makeExtensions(extensions, common) }
+    const made = await makeExtensions(extensions, common)
+    for (const { what, why } of findings?.warnings() ?? []) noteOnce(progress)(`${what}: ${why}`)
+    return { ...parts, extensions: made }
   }
   const use = { ...where, variant, extensions }
   if (parsed.set('refresh'))

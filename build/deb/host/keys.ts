@@ -2,7 +2,7 @@ import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Key } from 'openpgp'
 import { UserError } from '#lib/errors.ts'
-import { readData } from '../../host/data.ts'
+import { namesIn, ownFolder, readData } from '../../host/data.ts'
 import type { Archive } from '../mirrors.ts'
 import { parseRequest } from '../request.ts'
 import { readTrustedKeys } from './release.ts'
@@ -20,6 +20,12 @@ export async function readKeyFolder(root: string, folder: string = KEYS): Promis
     text: await readData(root, `${folder}/${name}`),
   }))
   return await readTrustedKeys(await Promise.all(files))
+}
+
+/** `readOwnKeys` reads the keys that the user's own folder adds to those of `path` in the root. */
+export async function readOwnKeys(root: string, path: string, own: string = ownFolder(root)): Promise<Key[]> {
+  const hasKeys = own !== root && (await namesIn(join(own, path))).some(name => name.endsWith('.asc'))
+  return hasKeys ? await readKeyFolder(own, path) : []
 }
 
 /** The keys, and the suite by which each archive is recognised: its first one in the list of packages. */

@@ -22,8 +22,9 @@ import type { Recipe } from '../../rootfs/recipe.ts'
 import { signSlot } from '../../secure-boot/host/slot.ts'
 import { openPgpSignature } from '../../secure-boot/openpgp.ts'
 import type { Owner } from '../../secure-boot/owner.ts'
+import type { Tolerate } from '../../tolerance.ts'
 import { BOOT_CODE_BYTES, encodeGpt, SECTOR } from '../gpt.ts'
-import { checkEspSize, checkSlotSize, GROWTH_FACTOR, type Layout, planLayout } from '../layout.ts'
+import { checkEspSize, checkFit, checkSlotSize, GROWTH_FACTOR, type Layout, planLayout } from '../layout.ts'
 import { derivedUuid } from '../uuid.ts'
 
 export interface SlotContent {
@@ -51,6 +52,8 @@ export interface DiskRequest {
   time: number
   /** A quick image is not for release. It only has to fit, because later systems in its slots are released ones. */
   isQuick?: boolean
+  /** The system may use the room that is kept for fixes. The caller has called `checkSlotFits`. */
+  mayFill?: boolean
   /** Asks the first boot to encrypt STATE. */
   encryptsState?: boolean | undefined
   /** Signs all that a machine with Secure Boot starts. By default that is what Microsoft and Debian have signed. */
@@ -75,17 +78,14 @@ const ENCRYPTION_REQUEST = 'orlop-encrypt-tpm2'
  */
 export async function composeDisk(request: DiskRequest, context: DiskContext): Promise<Layout> {
   const slots = [request.slots.a, ...(request.slots.b ? [request.slots.b] : [])]
-  const { owner, arch = DEFAULT_ARCH } = request
-  const loader = owner
-    ? await ownedLoader(context.tools, owner, arch)
-    : await signedLoader(context.tools, arch)
-  const loaderSize = [...loader.values()].reduce((sum, file) => sum + sizeOf(file), 0)
-  for (const slot of slots) {
+  const { arch = DEFAULT_ARCH } = request
+  const loader = await loaderOf(request, context.tools)
+  for (const slot of request.mayFill ? [] : slots) {
     checkSlotSize(request.sizes.slot, slot.root.size, request.isQuick ? 1 : GROWTH_FACTOR)
     checkEspSize(
       request.sizes.esp,
       sizeOf(slot.vmlinuz) + sizeOf(slot.initrd),
-      loaderSize,
+      bytesIn(loader),
       slot.microcodeBytes,
     )
   }
@@ -115,6 +115,28 @@ export async function composeDisk(request: DiskRequest, context: DiskContext): P
   })
   task.end(`${Math.round(layout.size / (1 << 20))} MiB`)
   return layout
+}
+
+/** `checkSlotFits` is `checkFit` with the boot loader that a disk would have. @throws UserError */
+export async function checkSlotFits(
+  disk: Pick<DiskRequest, 'arch' | 'owner' | 'sizes'>,
+  { root, vmlinuz, initrd }: Omit<SlotContent, 'version'>,
+  tools: ToolRunner,
+  tolerate: Tolerate,
+): Promise<void> {
+  const loader = bytesIn(await loaderOf(disk, tools))
+  checkFit(disk.sizes, { root: root.size, boot: sizeOf(vmlinuz) + sizeOf(initrd), loader }, tolerate)
+}
+
+function loaderOf(
+  { owner, arch = DEFAULT_ARCH }: Pick<DiskRequest, 'arch' | 'owner'>,
+  tools: ToolRunner,
+): Promise<Map<string, Content>> {
+  return owner ? ownedLoader(tools, owner, arch) : signedLoader(tools, arch)
+}
+
+function bytesIn(files: Map<string, Content>): number {
+  return [...files.values()].reduce((sum, file) => sum + sizeOf(file), 0)
 }
 
 /** The identities on the disk follow from all that is in it, so two different images never carry the same ones. */

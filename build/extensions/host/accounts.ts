@@ -4,6 +4,7 @@ import type { AccountsFile } from '../../rootfs/host/users.ts'
 import type { Maker } from '../../rootfs/put.ts'
 import { applySysusers, formatSysusers, parseSysusers } from '../../rootfs/sysusers.ts'
 import type { Tree } from '../../rootfs/tree.ts'
+import type { Tolerate } from '../../tolerance.ts'
 
 const SYSUSERS = 'usr/lib/sysusers.d'
 
@@ -12,6 +13,7 @@ export function putUsers(
   maker: Maker,
   name: string,
   { tree, accounts }: { tree: Tree; accounts: AccountsFile },
+  tolerate?: Tolerate,
 ): void {
   const all = accountsOf(tree)
   const [users, groups] = [new Set(all.users.keys()), new Set(all.groups.keys())]
@@ -19,7 +21,7 @@ export function putUsers(
   const lines = maker.tree
     .children(SYSUSERS)
     .flatMap(entry => (entry.type === 'file' ? parseSysusers(readText(entry.content), entry.path) : []))
-  applySysusers(all, lines, accounts.ids, 'image/accounts.json')
+  applySysusers(all, lines, accounts.ids, 'image/accounts.json', tolerate)
   maker.tree.remove(SYSUSERS)
   const added: Accounts = {
     users: new Map([...all.users].filter(([user]) => !users.has(user))),

@@ -31,6 +31,7 @@ import { readText } from '../../rootfs/host/read-content.ts'
 import { parseLayout } from '../../rootfs/layout.ts'
 import { parsePruneRules } from '../../rootfs/prune.ts'
 import type { Tree } from '../../rootfs/tree.ts'
+import type { Tolerate } from '../../tolerance.ts'
 import { adviceOn, type Script } from '../advice.ts'
 import type { ExtensionRecipe } from '../recipe.ts'
 import { deedsOf } from '../scripts.ts'
@@ -56,6 +57,8 @@ export interface ExtensionSources {
   quick?: boolean
   /** A lock that has the extensions already, in place of the repository's. */
   lock?: Lock | undefined
+  /** As for the image. */
+  tolerate?: Tolerate | undefined
 }
 
 export interface ExtensionOptions extends ExtensionSources {
@@ -216,7 +219,7 @@ async function compose(
     lock: Lock
     system: Prepared['system']
   },
-  { root }: ExtensionSources,
+  { root, tolerate }: ExtensionSources,
   context: Context,
 ): Promise<Tree> {
   const { name, recipe, packages, lock, system } = parts
@@ -227,6 +230,7 @@ async function compose(
     name,
     recipe,
     packages,
+    tolerate,
     file: recipePath(name),
     time: lock.date,
     version: system.inputs.recipe.version,

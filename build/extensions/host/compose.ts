@@ -8,12 +8,14 @@ import type { TreeEntry } from '../../rootfs/entry.ts'
 import { compileGlob } from '../../rootfs/glob.ts'
 import { presetLinks } from '../../rootfs/host/presets.ts'
 import { readText } from '../../rootfs/host/read-content.ts'
+import { unprune } from '../../rootfs/host/unprune.ts'
 import type { AccountsFile } from '../../rootfs/host/users.ts'
 import { keepLicences } from '../../rootfs/licences.ts'
 import { mergePackages } from '../../rootfs/merge.ts'
 import { type PruneRule, pruneTree } from '../../rootfs/prune.ts'
 import { Maker } from '../../rootfs/put.ts'
 import { nameOf, type Tree } from '../../rootfs/tree.ts'
+import type { Tolerate } from '../../tolerance.ts'
 import { adviceFor } from '../chain.ts'
 import type { ExtensionRecipe } from '../recipe.ts'
 import { putUsers } from './accounts.ts'
@@ -39,6 +41,7 @@ export interface ExtensionInput {
   rules: PruneRule[]
   /** Seconds since the epoch. */
   time: number
+  tolerate?: Tolerate | undefined
 }
 
 const PRESET = 'usr/lib/systemd/system-preset/50-extension.preset'
@@ -56,7 +59,7 @@ export function releasePath(name: string): string {
  * @throws UserError when it would replace a file of the image, or is not whole beside it
  */
 export function composeExtension(input: ExtensionInput): Tree {
-  const { name, file, recipe, packages, image, time } = input
+  const { name, file, recipe, packages, image, time, tolerate } = input
   const arch = archOfTree(image.tree)
   const tree = mergePackages(packages, time)
   const maker = new Maker(tree, time)
@@ -64,15 +67,18 @@ export function composeExtension(input: ExtensionInput): Tree {
     maker,
     packages.map(contents => contents.package.name),
   )
-  pruneTree(tree, input.rules, 'image/prune.json')
-  pruneTree(tree, [{ remove: recipe.remove, keep: [], reason: '"remove"', optional: false }], file)
+  const whole = tree.list()
+  pruneTree(tree, input.rules, 'image/prune.json', tolerate)
+  pruneTree(tree, [{ remove: recipe.remove, keep: [], reason: '"remove"', optional: false }], file, tolerate)
   for (const path of recipe.restore) tree.put(leftOut(path, input))
   for (const entry of input.own) tree.put(withArch(entry, arch))
+  const pruned = whole.filter(({ path }) => !tree.has(path) && !image.tree.has(path))
+  if (tolerate) unprune(tree, pruned, tolerate, arch)
   restoreLibraries(tree, image, time)
-  putUsers(maker, name, image)
+  putUsers(maker, name, image, tolerate)
   enableUnits(maker, recipe.enable, file)
   const linked = tree.list().filter(({ path }) => path.startsWith('etc/'))
-  moveOutside(maker, name, image.tree)
+  moveOutside(maker, name, image.tree, tolerate)
   leaveImage(tree, image.tree, file)
   maker.file(
     releasePath(name),

@@ -4,6 +4,8 @@ import type { TreeEntry } from '../../rootfs/entry.ts'
 import { readText } from '../../rootfs/host/read-content.ts'
 import type { Maker } from '../../rootfs/put.ts'
 import type { Tree } from '../../rootfs/tree.ts'
+import { factoryLine } from '../../rootfs/var.ts'
+import type { Tolerate } from '../../tolerance.ts'
 import { accountsOf } from './accounts.ts'
 
 export { etcFolder }
@@ -14,7 +16,7 @@ export { etcFolder }
  *
  * @throws UserError when a package has a file in /var, or anything elsewhere
  */
-export function moveOutside(maker: Maker, name: string, image: Tree): void {
+export function moveOutside(maker: Maker, name: string, image: Tree, tolerate?: Tolerate): void {
   const { tree } = maker
   const lines: string[] = []
   const declared = declaredFolders(tree)
@@ -31,6 +33,10 @@ export function moveOutside(maker: Maker, name: string, image: Tree): void {
       const place = `${etcFolder(name)}${entry.path.slice('etc'.length)}`
       if (entry.type === 'file') tree.put({ ...entry, path: place })
       lines.push(`L /${entry.path} - - - - ${entry.type === 'file' ? `/${place}` : entry.target}`)
+    } else if (tolerate && top === 'var' && entry.type === 'file' && isThere === undefined) {
+      tolerate('files', `${entry.path} (from ${entry.origin}) is a file in /var, which updates cannot reach`)
+      tree.put({ ...entry, path: `usr/share/factory/${entry.path}` })
+      lines.push(factoryLine(entry.path))
     } else
       throw new UserError(
         `extension ${name}: ${entry.origin} brings /${entry.path}, but an extension may have files only in /usr and /etc`,

@@ -9,7 +9,7 @@ import { readContent, readText } from '../../rootfs/host/read-content.ts'
 import { type ModuleIndex, parseModuleIndex } from '../index.ts'
 import { staticNodes } from '../nodes.ts'
 import { type KernelPackage, type KernelParts, kernelParts } from '../package.ts'
-import { chooseModules, type ModuleDrop, type ModuleRule } from '../rules.ts'
+import { chooseModules, type ModuleDrop, type ModuleRule, type ModuleTolerance } from '../rules.ts'
 
 /**
  * `ModuleForm` says which index files are kept beside the modules: libkmod reads the binary ones, busybox the text
@@ -49,7 +49,7 @@ export interface ModuleContext {
  * @param where names the rules in errors
  */
 export async function selectModules(
-  request: {
+  request: ModuleTolerance & {
     kernel: KernelPackage
     rules: ModuleRule[]
     drop?: ModuleDrop[] | undefined
@@ -60,7 +60,7 @@ export async function selectModules(
 ): Promise<TreeEntry[]> {
   const parts = kernelParts(request.kernel)
   const index = await indexOf(request.kernel, parts, context)
-  const chosen = chooseModules(request.rules, index, request.where, request.drop)
+  const chosen = chooseModules(request.rules, index, request.where, request.drop, request)
   const recipe = JSON.stringify([RECIPE_VERSION, request.kernel.package.sha256, request.form, chosen])
   const key = createHash('sha256').update(recipe).digest('hex')
   const folder = await context.cache.entry('kernel-modules', key, async path => {

@@ -1,9 +1,6 @@
-import { join } from 'node:path'
 import { type Key, readCleartextMessage, verify } from 'openpgp'
 import { UserError } from '#lib/errors.ts'
-import { namesIn } from '#lib/host/files.ts'
-import { readKeyFolder } from '../../deb/host/keys.ts'
-import { ownFolder } from '../../host/data.ts'
+import { readKeyFolder, readOwnKeys } from '../../deb/host/keys.ts'
 import { MIRROR_HINT } from '../layout.ts'
 
 /** Node's keys lie apart from Debian's, so that neither project can sign for the other. */
@@ -23,11 +20,10 @@ export async function verifiedSums(
   signed: string,
   name: string,
   now: number,
-  folder: string = ownFolder(root),
+  folder?: string,
 ): Promise<string> {
-  const hasOwn = folder !== root && (await namesIn(join(folder, KEYS))).some(one => one.endsWith('.asc'))
   // The first copy of a key decides, so the user's cannot undo a revocation that came with Orlop.
-  const all = [...(await readKeyFolder(root, KEYS)), ...(hasOwn ? await readKeyFolder(folder, KEYS) : [])]
+  const all = [...(await readKeyFolder(root, KEYS)), ...(await readOwnKeys(root, KEYS, folder))]
   const keys = all.map(withoutExpiry)
   try {
     const message = await readCleartextMessage({ cleartextMessage: signed })

@@ -196,3 +196,66 @@ t.test('the libraries in the binary have their licence texts and are in the SBOM
   t.equal(text(root, 'usr/share/licenses/npm/@a/b/copyright'), 'free\n')
   t.match(JSON.parse(root.sbom).packages.at(-1), { name: '@a/b', versionInfo: '1', licenseDeclared: 'MIT' })
 })
+
+/** Composes a root with one more package and one more rule, and returns it with what was tolerated. */
+async function tolerant(entries: TreeEntry[], remove: string[], layout: object = LAYOUT) {
+  const found: string[] = []
+  const base = input({ layout, prune: { rules: [...PRUNE.rules, { remove, reason: 'unused' }] } })
+  const more = { ...base, packages: [...PACKAGES, contents('more', entries)] }
+  const isStrictlyRefused = await composeRoot(more).then(
+    () => false,
+    () => true,
+  )
+  const root = await composeRoot({ ...more, tolerate: (_, finding) => found.push(finding) })
+  return { root, found, isStrictlyRefused }
+}
+
+t.test('a tolerant build goes on after a stale rule, and brings a file in /var to machines once', async t => {
+  const { root, found, isStrictlyRefused } = await tolerant([file('var/lib/x/seed', '1')], ['usr/bin/gone'])
+  t.equal(isStrictlyRefused, true)
+  t.strictSame(found, [
+    'no package has usr/bin/gone',
+    'var/lib/x/seed (from more) is a file in /var, which updates cannot reach',
+  ])
+  t.equal(text(root, 'usr/share/factory/var/lib/x/seed'), '1')
+  t.match(text(root, 'usr/lib/tmpfiles.d/orlop-var.conf'), '\nC "/var/lib/x/seed" - - - -\n')
+})
+
+t.test('it keeps what a package has come to need, but starts no pruned unit', async t => {
+  const [lib, units] = ['usr/lib/x86_64-linux-gnu', 'usr/lib/systemd/system']
+  const { root, found, isStrictlyRefused } = await tolerant(
+    [
+      file('usr/bin/new', makeElf({ needed: ['liba.so.1'] }), { mode: 0o755 }),
+      link(`${lib}/liba.so.1`, 'liba.so.1.0'),
+      file(`${lib}/liba.so.1.0`, makeElf({ soname: 'liba.so.1', needed: ['libb.so.1'] })),
+      file(`${lib}/libb.so.1`, makeElf({ soname: 'libb.so.1' })),
+      file(`${lib}/libidle.so.1`, makeElf({ soname: 'libidle.so.1' })),
+      file(`${units}/open.socket`, ''),
+      link(`${units}/sockets.target.wants/open.socket`, '../open.socket'),
+    ],
+    [`${lib}/lib{a,b,idle}.so*`, `${units}/open.socket`],
+  )
+  t.equal(isStrictlyRefused, true)
+  t.strictSame(found, [
+    `${lib}/liba.so.1 is kept, because usr/bin/new needs it`,
+    `${units}/sockets.target.wants/open.socket is left out, like its unit`,
+    `${lib}/liba.so.1.0 is kept, because ${lib}/liba.so.1 needs it`,
+    `${lib}/libb.so.1 is kept, because ${lib}/liba.so.1.0 needs it`,
+  ])
+  t.strictSame(root.tree.glob('usr/lib/**/{open.socket,libidle*}'), [])
+})
+
+t.test('it still refuses a broken or less secure root', async t => {
+  const program = (content: string | Uint8Array) => [file('usr/bin/new', content, { mode: 0o755 })]
+  const linkTo = (target: TreeEntry) => [target, link('usr/bin/new', `/${target.path}`)]
+  const edits = [{ path: 'usr/lib/systemd/system/a.service', find: 'gone', replace: 'x' }]
+  const [setuid, generator] = ['usr/bin/su', 'usr/lib/systemd/system-generators/ssh']
+  for (const [attempt, message] of [
+    [() => tolerant(program(makeElf({ needed: ['libz.so.1'] })), ['x']), /needs the library libz/],
+    [() => tolerant(program('#!/usr/bin/perl\n'), ['x']), /needs the interpreter/],
+    [() => tolerant(linkTo(file(setuid, '', { mode: 0o4755 })), [setuid]), /which is not there/],
+    [() => tolerant(linkTo(file(generator, '')), [generator]), /which is not there/],
+    [() => tolerant([], ['x'], { ...LAYOUT, edits }), /has "gone" 0 times/],
+  ] as const)
+    await t.rejects(attempt(), { message })
+})

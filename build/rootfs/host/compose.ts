@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { readText } from '#lib/host/text.ts'
 import type { PackageContents } from '../../deb/host/unpack.ts'
 import { archOf, type Lock } from '../../deb/lock.ts'
+import type { Tolerate } from '../../tolerance.ts'
 import { changeTree } from '../../variants/host/tree.ts'
 import type { Variant } from '../../variants/variant.ts'
 import type { OrlopVersion } from '../../version.ts'
@@ -22,6 +23,7 @@ import { readOverlay } from './overlay.ts'
 import { putPresets } from './presets.ts'
 import { readText as readContent } from './read-content.ts'
 import { certificateBundle, osRelease, treeDigest } from './texts.ts'
+import { unprune } from './unprune.ts'
 import { type AccountsFile, composeAccounts, parseAccountsFile, putAccounts } from './users.ts'
 
 /** The one binary of our programs. Their names are links to it in usr/bin. */
@@ -52,6 +54,7 @@ export interface RootInput {
   variant?: Variant | undefined
   /** Holds the folder that the variant lays over the root; by default variants/ in `imageFolder`. */
   variantsFolder?: string
+  tolerate?: Tolerate | undefined
 }
 
 export interface Root {
@@ -71,7 +74,7 @@ export interface Root {
  * @throws UserError when the recipe's files are wrong or the result is not whole
  */
 export async function composeRoot(input: RootInput): Promise<Root> {
-  const { lock, recipe, imageFolder } = input
+  const { lock, recipe, imageFolder, tolerate } = input
   const named = (name: string) => ({
     name: `image/${name}`,
     text: () => readText(join(imageFolder, name), { place: `image/${name}` }),
@@ -87,7 +90,7 @@ export async function composeRoot(input: RootInput): Promise<Root> {
 
   const tree = mergePackages(input.packages, lock.date)
   const maker = new Maker(tree, lock.date)
-  const accounts = composeAccounts(tree, ownAccounts, files.accounts.name)
+  const accounts = composeAccounts(tree, ownAccounts, files.accounts.name, tolerate)
   const licences = keepLicences(
     maker,
     input.packages.map(contents => contents.package.name),
@@ -95,7 +98,14 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   const certificates = certificateBundle(tree)
   // A variant may lack the files that a rule names. The build of the default image detects stale rules.
   const isOptional = input.variant !== undefined
-  pruneTree(tree, isOptional ? rules.map(rule => ({ ...rule, optional: true })) : rules, files.prune.name)
+  const whole = tree.list()
+  pruneTree(
+    tree,
+    isOptional ? rules.map(rule => ({ ...rule, optional: true })) : rules,
+    files.prune.name,
+    tolerate,
+  )
+  const pruned = whole.filter(({ path }) => !tree.has(path))
 
   for (const entry of input.kernel.entries) tree.put({ ...entry, mtime: Math.min(entry.mtime, lock.date) })
   for (const entry of await readOverlay(join(imageFolder, 'overlay'), lock.date)) tree.put(entry)
@@ -108,8 +118,9 @@ export async function composeRoot(input: RootInput): Promise<Root> {
   applyLayout(maker, layout, accounts, files.layout.name)
   applyEdits(maker, layout, readContent, files.layout.name)
   if (input.variant)
-    await changeTree(maker, input.variant, input.variantsFolder ?? join(imageFolder, 'variants'))
-  moveVar(maker, accounts)
+    await changeTree(maker, input.variant, input.variantsFolder ?? join(imageFolder, 'variants'), tolerate)
+  if (tolerate) unprune(tree, pruned, tolerate, archOf(lock))
+  moveVar(maker, accounts, tolerate)
   putPresets(tree, lock.date)
 
   const elfs = readElfFiles(tree)

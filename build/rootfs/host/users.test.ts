@@ -1,7 +1,8 @@
+import { readFile } from 'node:fs/promises'
 import t from 'tap'
 import { formatAccounts, parseGroup, parsePasswd } from '../accounts.ts'
 import { file, treeOf } from '../fixtures.ts'
-import { parseSysusers } from '../sysusers.ts'
+import { derivedId, parseSysusers } from '../sysusers.ts'
 import { readText } from './read-content.ts'
 import { composeAccounts, parseAccountsFile, putAccounts } from './users.ts'
 
@@ -74,9 +75,54 @@ t.test('a new account without a number is refused, and the number to take is tol
   t.throws(() => composeAccounts(tree('g journal -\nu new -\n'), own(), 'accounts.json'), {
     name: 'UserError',
     message: 'usr/lib/sysusers.d/0.conf:2 asks for the user new, which has no number in accounts.json',
-    hint: 'add "new": 501 to its "users"; a number once released must never change',
+    hint: 'add "new": 698 to its "users"; builders may have released that number, and it must never change',
   })
 })
+
+/** Returns the lines of /etc/passwd and /etc/group that have a derived number. */
+function derived(sysusers: string, table = own()): string[] {
+  const { passwd, group } = formatAccounts(
+    composeAccounts(tree('g journal -', sysusers), table, 'x', () => {}),
+  )
+  return `${passwd}${group}`.split('\n').filter(line => /:[6-8]\d\d:/.test(line))
+}
+
+t.test('a tolerated account has the same number in every release, whatever else comes or goes', async t => {
+  const NEW = ['new:x:698:698::/:/usr/sbin/nologin', 'new:x:698:']
+  t.strictSame(derived('u new -'), NEW)
+  t.strictSame(
+    derived('u other -\ng new -\nu _curl -\nu new -').filter(line => line.startsWith('new:')),
+    NEW,
+  )
+  t.strictSame(derived('m new crew'), [...NEW, 'crew:x:814:new'], 'a membership implies both, as for systemd')
+})
+
+t.test('a number is never given out twice, and the user can settle that', async t => {
+  const listing = (users: object) => own({ ids: { ...OWN.ids, users: { ...OWN.ids.users, ...users } } })
+  t.throws(() => derived('u new -', listing({ mine: 698 })), /the user new, whose number 698 belongs to mine/)
+  t.throws(() => derived('u new -\nu u1371 -'), /the user u1371, whose number 698 belongs to new/)
+  t.equal(derived('u new -\nu u1371 -', listing({ u1371: 501 })).length, 2)
+  const table = own()
+  derived('u new -', table)
+  t.throws(() => derived('u u1371 -', table), /belongs to new/, 'nor by two extensions of a release')
+})
+
+t.test(
+  "image/accounts.json keeps the numbers that builders may have given to packages' accounts",
+  async t => {
+    const text = await readFile(new URL('../../../image/accounts.json', import.meta.url), 'utf8')
+    const { ids, users, groups } = parseAccountsFile(text, 'image/accounts.json')
+    const ours = [...groups, ...users.map(({ name }) => name)]
+    const chosen = [...ids.users, ...ids.groups].filter(
+      ([name, id]) => !ours.includes(name) && !name.startsWith('orlop-') && id !== derivedId(name),
+    )
+    // These were released before numbers were derived. The list must not grow.
+    t.strictSame(
+      chosen.map(([, id]) => id),
+      [101, 102, 103, 104, 105, 106, 107, 235, 236, 110, 111, 112, 113, 114, 115, 117],
+    )
+  },
+)
 
 t.test('what contradicts itself is refused', async t => {
   t.throws(() => own({ ids: { users: { a: 1, b: 1 }, groups: {} } }), /a and b share the number 1/)

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import type { Tolerate } from '../../tolerance.ts'
 import { type Accounts, formatAccounts, parseGroup, parseName, parsePasswd } from '../accounts.ts'
 import { parseStrict } from '../strict.ts'
 import { addMember, applySysusers, type FixedIds, formatSysusers, parseSysusers } from '../sysusers.ts'
@@ -69,7 +70,7 @@ export function addAccounts(shipped: AccountsFile, own: AccountsFile, file: stri
 }
 
 /** The accounts of an image: base-passwd's, those of all sysusers.d files in the tree, and ours. */
-export function composeAccounts(tree: Tree, own: AccountsFile, file: string): Accounts {
+export function composeAccounts(tree: Tree, own: AccountsFile, file: string, tolerate?: Tolerate): Accounts {
   const accounts: Accounts = { users: new Map(), groups: new Map() }
   for (const group of parseGroup(textAt(tree, `${MASTER_FOLDER}/group.master`), 'group.master'))
     accounts.groups.set(group.name, group)
@@ -78,7 +79,7 @@ export function composeAccounts(tree: Tree, own: AccountsFile, file: string): Ac
   const lines = tree
     .children(SYSUSERS_FOLDER)
     .flatMap(entry => (entry.type === 'file' ? parseSysusers(readText(entry.content), entry.path) : []))
-  applySysusers(accounts, [...lines, ...ownLines(own, file)], own.ids, file)
+  applySysusers(accounts, [...lines, ...ownLines(own, file)], own.ids, file, tolerate)
   for (const user of own.users) for (const group of user.groups) addMember(accounts, user.name, group, file)
   checkUnique(new Map([...accounts.users].map(([name, user]) => [name, user.uid])), 'users')
   checkUnique(new Map([...accounts.groups].map(([name, group]) => [name, group.gid])), 'groups')

@@ -5,6 +5,7 @@ import type { Maker } from '../../rootfs/put.ts'
 import { nearestOf } from '../../rootfs/strict.ts'
 import { nameOf, type Tree } from '../../rootfs/tree.ts'
 import { parseUnit } from '../../rootfs/unitfile.ts'
+import { type Tolerate, warnOrThrow } from '../../tolerance.ts'
 import type { Variant } from '../variant.ts'
 
 const FOLDERS = ['etc/systemd/system', 'usr/lib/systemd/system']
@@ -18,15 +19,17 @@ const NEEDS = ['Requires', 'Requisite', 'BindsTo']
  *
  * @throws UserError for a unit that is not there, or that another one needs
  */
-export function changeUnits(maker: Maker, { drop, add }: Variant): void {
+export function changeUnits(maker: Maker, { drop, add }: Variant, tolerate?: Tolerate): void {
   const { tree } = maker
   const known = [...unitNames(tree), ...enabledUnits(tree)]
-  for (const { names, place } of [...drop.units, ...add.units])
-    for (const name of names) {
+  for (const choice of [...drop.units, ...add.units])
+    for (const name of choice.names) {
       if (known.includes(name)) continue
       const nearest = nearestOf(name, known)
-      throw new UserError(
-        `${place}: the image has no unit ${name}`,
+      warnOrThrow(
+        drop.units.includes(choice) ? tolerate : undefined,
+        'files',
+        `${choice.place}: the image has no unit ${name}`,
         nearest ? `did you mean ${nearest}?` : '',
       )
     }

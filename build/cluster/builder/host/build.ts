@@ -24,6 +24,7 @@ import { lockOfSame } from '../../../refresh/compare.ts'
 import { lookForFixes } from '../../../refresh/host/look.ts'
 import { readContent } from '../../../rootfs/host/read-content.ts'
 import { mergePackages } from '../../../rootfs/merge.ts'
+import { Findings } from '../../../tolerance.ts'
 import { OWN_SOURCE_WORDS } from '../../scripts/jump.ts'
 import { DISC_FILE, type Job, PARTS_FILE, type Parts } from '../job.ts'
 
@@ -46,6 +47,8 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
   }
   const look = 'contents' in job.packages ? job.packages : await lookForFixes(job.packages, where)
   const keys = resolve('keys')
+  const findings = new Findings()
+  const isLocked = 'isLocked' in job.packages && job.packages.isLocked
   const common = {
     root,
     cache,
@@ -54,6 +57,7 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
     quick: job.isQuick,
     mayRefresh: false,
     lock: look.contents.lock,
+    tolerate: isLocked ? undefined : findings.tolerate,
   }
   const prepare = async (version: string, lock = common.lock) => {
     const prepared = await prepareSystem({ ...common, lock, version, variant })
@@ -63,7 +67,8 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
     return { prepared, extensions, system: createHash('sha256').update(inputs).digest('hex') }
   }
   const at = (name: string) => join(job.out, name)
-  const finish = (slot?: Parts['slot']) => writeFile(at(PARTS_FILE), JSON.stringify({ look, slot }))
+  const finish = (slot?: Parts['slot']) =>
+    writeFile(at(PARTS_FILE), JSON.stringify({ look, slot, warnings: findings.warnings() }))
   await rm(job.out, { recursive: true, force: true })
   await mkdir(job.out, { recursive: true })
   if (job.isLookOnly) return await finish()
