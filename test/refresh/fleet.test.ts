@@ -92,6 +92,20 @@ t.test('a new roll-out leaves the others their tested update', t => {
   pass(1)
   t.strictSame(waiting(), ['1.0.3', 'none', 'none'], 'what was taken back is not offered again')
 
+  const whole = begin()
+  whole.pass(35)
+  t.strictSame(whole.fleet.known.running, ['1.0.2', '1.0.2', '1.0.2'])
+  whole.fleet.back()
+  whole.pass(21)
+  // A machine that has skipped a release refuses to go back to it.
+  const ran = name =>
+    whole.fleet.boots.filter(({ machine }) => machine === name).map(({ version }) => version)
+  t.strictSame(whole.fleet.machines.map(({ name }) => ran(name).join()).sort(), [
+    '1.0.1,1.0.2,1.0.1',
+    '1.0.1,1.0.2,1.0.1',
+    '1.0.2',
+  ])
+
   const halted = begin({ isBad: version => version === '1.0.2' })
   halted.pass(21)
   t.equal(halted.fleet.known.rollout?.state, 'halted')

@@ -2,8 +2,10 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { LocalMachine } from '../../daemons/locksmith/host/machine.ts'
 import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { Mirror } from '../../test/lib/update/mirror.ts'
+import { askAsMachine } from '../../test/lib/update/server.ts'
 import { UpdateServer } from './host/server.ts'
 import { command } from './rollout/command.ts'
 
@@ -235,4 +237,40 @@ t.test('a group is taken back, and forward again', async t => {
   t.match(known(), { state: 'current', left: undefined })
   target('1.2.0')
   t.match(await check(), { operation: 'UPDATED_NEED_REBOOT', newVersion: '1.2.0' })
+})
+
+t.test('locksmithd hears from the agent when the machine awaits its turn', async t => {
+  const { boot, check, target, machine, server, configure } = await setUp(t)
+  const need = join(machine.folder, 'run/update_engine/need-reboot')
+  const locksmith = new LocalMachine({}, { need, outcome: '', holding: '', bootId: '', machineId: '' })
+  const seen = async () => [(await locksmith.need())?.version, await locksmith.awaitsTurn()]
+  const goesFirst = (version, change = {}) =>
+    askAsMachine(server.url, 'first', { version, bootId: version, ...change })
+  const { fleet } = server.state
+  const stages = [1, 10_000].map(permyriad => ({ permyriad, soakMinutes: 0 }))
+  await check()
+  fleet.setPolicy(fleet.groups.get('stable'), { ...fleet.groups.get('stable').policy, stages }, 'a test')
+  t.strictSame(await seen(), [undefined, false])
+  target('1.1.0')
+  await goesFirst('1.0.0', { isOnDemand: true })
+  await check()
+  t.strictSame(await seen(), [undefined, true])
+  await configure('SERVER=disabled\n')
+  await check()
+  t.strictSame(await seen(), [undefined, false])
+  await configure('')
+  await goesFirst('1.1.0')
+  await check()
+  t.strictSame(await seen(), ['1.1.0', false])
+  target('1.2.0')
+  await goesFirst('1.1.0', { isOnDemand: true })
+  await check()
+  t.strictSame(await seen(), ['1.1.0', true], 'the tested update stays')
+  t.equal(await boot(), '1.1.0')
+  await machine.write('run/update_engine/told', '')
+  await (await machine.engine()).reset()
+  t.strictSame(await seen(), [undefined, true], 'the outcome is yet to be reported')
+  await goesFirst('1.2.0')
+  await check()
+  t.strictSame(await seen(), ['1.2.0', false])
 })

@@ -91,7 +91,7 @@ export interface Rollout {
   stalled?: { cause: StallCause; text: string; since: string }
   /** Machines with a higher version are rolled back to this one. */
   isBack?: boolean
-  /** The version that most machines ran when the roll-out began. `back` goes there by default. */
+  /** The version that most machines ran before this one. `back` goes there by default. */
   before?: string
   /** The newest earlier version that has passed its first stage. Machines get it until their turn comes. */
   passed?: string

@@ -179,3 +179,14 @@ t.test('the plan names a change of the builder or of etcd, and those wait for a 
   split.world.at(1).isEtcdRunning = false
   t.notMatch((await split.must('apply --yes')).steps.join(), /etcd|builder|update server/)
 })
+
+t.test('a window that cannot hold a roll-out is named with one that can', async t => {
+  const lines = async window =>
+    (await dryRun(t, edited('cluster.yml', '03:00-06:00', window), 'apply')).filter(line =>
+      /too short/.test(line),
+    )
+  t.strictSame(await lines('Sun 23:50-00:05'), [
+    'The reboot window Sun 23:50-00:05 is too short: 2 machines need about 19 minutes for an update, so some get a fix a week or more after the others. Set "window: Sun 23:50-00:20" in cluster.yml.',
+  ])
+  t.strictSame(await lines('Sun 23:50-00:20'), [])
+})

@@ -31,7 +31,7 @@ const WAY = 'record, lock, drain, confirm, leave, reboot'
 async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, ...start } = {}) {
   const state = { minute: 0, need: NEED, holders: [], logins: 0, boot: 'first', ...start }
   const [acts, at] = [[], {}]
-  let [nowMs, calls] = [0, 0]
+  let [nowMs, calls, lockedMs] = [0, 0, -1]
   const hook = name => {
     if (++calls > 100_000) throw new Error('the daemon never pauses')
     return hooks[name]?.(state, daemon)
@@ -47,7 +47,10 @@ async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, .
   const lock = {
     read: async () => hook('read') ?? { semaphore: 1 - state.holders.length, max: 1, holders: state.holders },
     failure: async () => hook('failure'),
-    lock: act('lock', id => void state.holders.push(id)),
+    lock: act('lock', id => {
+      lockedMs = nowMs
+      state.holders.push(id)
+    }),
     unlock: act('unlock', () => void Object.assign(state, { holders: [] })),
     fail: act('fail'),
   }
@@ -56,6 +59,7 @@ async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, .
       id: async () => 'm',
       boot: async () => state.boot,
       need: async () => state.need,
+      awaitsTurn: async () => state.awaitsTurn === true,
       outcome: async () => state.outcome,
       holding: async () => state.holding,
       setHolding: holding =>
@@ -85,6 +89,7 @@ async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, .
     logins: async () => state.logins,
     warn: act('warn'),
     confirm: act('confirm'),
+    check: act('check'),
     lock: async () => lock,
     tell: async () => {},
     log: () => {},
@@ -92,7 +97,7 @@ async function run({ hooks = {}, minutes = 30, strategy = 'etcd-lock', window, .
   const daemon = new Daemon(world, { strategy, store: STORE, window })
   await daemon.run()
   // The lines after the dots are the daemon's own stop.
-  return { acts: acts.join(', ').replace(/…, .*/, '…'), at, state }
+  return { acts: acts.join(', ').replace(/…, .*/, '…'), at, state, lockedMs }
 }
 
 function fail() {
@@ -306,4 +311,28 @@ t.test('they are also repeated after a restart that was called off without a wai
 t.test('a machine that has given the lock back warns people again', async t => {
   const { acts } = await run({ logins: 1, hooks: { reboot: once(fail) } })
   t.match(acts, /unlock, forget, record, lock, warn, drain/)
+})
+
+t.test('a machine that awaits its turn has the agent check while the window is open', async t => {
+  const checks = async (window, check = () => {}) => {
+    const minutes = []
+    const hooks = { check: state => void check(state, minutes.push(state.minute)) }
+    const { acts } = await run({ need: undefined, awaitsTurn: true, window, hooks, minutes: 15 })
+    return [acts, minutes.join()]
+  }
+  const short = parseWindow('04:07', '3m')
+  t.strictSame(await checks(short), ['check, …', '7,8,9,10'])
+  t.strictSame(await checks(short, fail), ['…', '7,8,9,10'], 'an agent that fails is not called more often')
+  t.strictSame(await checks(parseWindow('04:00', '4h')), ['check, …', '0,4,8,12'])
+  t.strictSame(await checks(undefined), ['', ''], 'without a window it ends')
+  const installs = (state, count) => count === 2 && Object.assign(state, { need: NEED, awaitsTurn: false })
+  t.strictSame(await checks(parseWindow('04:07', '30m'), installs), [`check, ${WAY}`, '7,8'])
+})
+
+t.test("a machine with an earlier update leaves the lock to the roll-out's first machine", async t => {
+  const window = parseWindow('04:00', '30m')
+  const first = await run({ window })
+  const other = await run({ awaitsTurn: true, window })
+  t.strictSame([first.acts, first.lockedMs], [WAY, 0])
+  t.strictSame([other.acts, other.lockedMs], [WAY, 30_000])
 })

@@ -19,7 +19,7 @@ import {
   type Tally,
   UNDER_WAY,
 } from './model.ts'
-import { afterDoubt, offerPassed } from './passed.ts'
+import { afterPassed, offerPassed } from './passed.ts'
 import { productOfGroup } from './product.ts'
 import { named, stallOf } from './stall.ts'
 
@@ -66,7 +66,7 @@ export class Fleet {
       this.machines.set(machine.id, machine)
       this.count(machine.group).add(machine, this.groups.get(machine.group)!)
       if (machine !== stored) this.#events.machine(machine, stored, true)
-      this.#doubt(machine)
+      this.#notePassed(machine)
       heardAt = Math.max(heardAt, machine.lastSeen)
     }
     this.#hearing.start(heardAt, now)
@@ -368,12 +368,13 @@ export class Fleet {
     }
     this.machines.set(machine.id, machine)
     this.#events.machine(machine, before, isDurable)
-    this.#doubt(machine)
+    this.#notePassed(machine)
   }
 
-  #doubt(machine: Machine): void {
-    const rollout = afterDoubt(this.groups.get(machine.group)!.rollout, machine)
-    if (rollout !== undefined) this.#setRollout(machine.group, rollout)
+  #notePassed(machine: Machine): void {
+    const { id, rollout } = this.groups.get(machine.group)!
+    const next = afterPassed(rollout, machine, this.count(id).versions)
+    if (next !== undefined) this.#setRollout(id, next)
   }
 
   #tell({ id, group }: Machine, news: readonly MachineEvent[]): void {

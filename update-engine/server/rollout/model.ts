@@ -28,7 +28,7 @@ export interface Rollout {
   suspects?: string[]
   /** Machines with a higher version are rolled back to this one. */
   isBack?: boolean
-  /** The version that most machines ran when it began. */
+  /** The version that most machines ran when it began, or `passed` once they run that. */
   before?: string
   /** The newest earlier version that has passed its first stage. Machines get it until their turn comes. */
   passed?: string

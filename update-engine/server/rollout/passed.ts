@@ -35,11 +35,24 @@ export function passedBefore(
   return [hasPassed ? former.version : undefined, former.passed].find(one => one && isSound(one))
 }
 
-/** `afterDoubt` returns the roll-out without its passed version, if this machine speaks against that. */
-export function afterDoubt(rollout: Rollout | undefined, machine: Machine): Rollout | undefined {
-  if (rollout?.passed === undefined || !speaksAgainst(machine, rollout.passed)) return undefined
-  const { passed: _, ...rest } = rollout
-  return rest
+/**
+ * `afterPassed` returns the changed roll-out if a machine has failed with the passed version, or has made it the
+ * commonest. A machine rolls back only to the version that it ran last, so `before` must follow.
+ *
+ * @param versions how many machines of the group run each version
+ */
+export function afterPassed(
+  rollout: Rollout | undefined,
+  machine: Machine,
+  versions: ReadonlyMap<string, number>,
+): Rollout | undefined {
+  if (rollout?.passed === undefined) return undefined
+  const { passed, ...rest } = rollout
+  if (speaksAgainst(machine, passed)) return rest
+  const hasArrived = machine.state === 'current' && machine.grant?.version === passed
+  if (!hasArrived || rest.before === passed) return undefined
+  const isCommonest = (versions.get(passed) ?? 0) >= (versions.get(rest.before ?? '') ?? 0)
+  return isCommonest ? { ...rollout, before: passed } : undefined
 }
 
 /** No roll-out counts the failures of a passed version any more, so one is enough. */
