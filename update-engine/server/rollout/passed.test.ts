@@ -99,6 +99,16 @@ t.test('a halt by the server leaves the offer, and one by a person does not', t 
   first('1.2.0')
   t.equal(scene.restart('m0', '1.1.0', fellBack('1.2.0')), 'halted')
   t.equal(scene.check('m1'), '1.1.0')
+  const other = tried().scene
+  other.target('1.2.0')
+  other.check('m2', { isOnDemand: true })
+  other.install('m2')
+  other.restart('m2', '1.0.0', fellBack('1.2.0'))
+  t.strictSame(
+    [other.check('m2'), other.machine('m2').state],
+    ['halted', 'failed'],
+    'the failure stays in view',
+  )
   scene.server.command({ action: 'halt' })
   t.equal(scene.check('m1'), 'halted')
   t.end()
