@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { LocalMachine } from '../../daemons/locksmith/host/machine.ts'
+import { readIfThere } from '#lib/host/files.ts'
 import { blocksOf, TestMachine } from '../../test/lib/update/machine.ts'
 import { Mirror } from '../../test/lib/update/mirror.ts'
 import { askAsMachine } from '../../test/lib/update/server.ts'
@@ -241,9 +241,11 @@ t.test('a group is taken back, and forward again', async t => {
 
 t.test('locksmithd hears from the agent when the machine awaits its turn', async t => {
   const { boot, check, target, machine, server, configure } = await setUp(t)
-  const need = join(machine.folder, 'run/update_engine/need-reboot')
-  const locksmith = new LocalMachine({}, { need, outcome: '', holding: '', bootId: '', machineId: '' })
-  const seen = async () => [(await locksmith.need())?.version, await locksmith.awaitsTurn()]
+  const read = name => readIfThere(join(machine.folder, 'run/update_engine', name))
+  const seen = async () => [
+    JSON.parse(String((await read('need-reboot')) ?? '{}')).version,
+    (await read('awaits-turn')) !== undefined,
+  ]
   const goesFirst = (version, change = {}) =>
     askAsMachine(server.url, 'first', { version, bootId: version, ...change })
   const { fleet } = server.state
@@ -267,7 +269,7 @@ t.test('locksmithd hears from the agent when the machine awaits its turn', async
   await check()
   t.strictSame(await seen(), ['1.1.0', true], 'the tested update stays')
   t.equal(await boot(), '1.1.0')
-  await machine.write('run/update_engine/told', '')
+  // A reset judges the boot, as `update_engine -judge` does, and asks nobody.
   await (await machine.engine()).reset()
   t.strictSame(await seen(), [undefined, true], 'the outcome is yet to be reported')
   await goesFirst('1.2.0')

@@ -35,6 +35,8 @@ export class StormJudge {
   #waitedAt = 0
   #tickedAt = 0
   #toldCause: string | undefined
+  /** Versions whose roll-out was past its first stage, and not stopped, at its last event. */
+  readonly #tested = new Set<string>()
 
   constructor(storm: Storm) {
     this.#storm = storm
@@ -56,6 +58,9 @@ export class StormJudge {
 
   heard({ kind, text, version, machine }: FleetEvent): void {
     const { rollout } = this.#storm.server
+    if (rollout?.isBack) this.#tested.clear()
+    else if (rollout?.state === 'paused' || rollout?.state === 'halted') this.#tested.delete(rollout.version)
+    else if (rollout !== undefined && rollout.stage > 0) this.#tested.add(rollout.version)
     if (kind === 'stalled' && this.#toldCause === rollout!.stall!.cause) this.break('twice', text)
     if (kind === 'stalled' && rollout!.stall!.cause === 'no-machines' && this.#isAllHeard())
       this.break('untrue', text)
@@ -94,7 +99,14 @@ export class StormJudge {
     if (rollout === undefined) return
     const { version, state } = rollout
     const isStopped = state === 'paused' || state === 'halted' || this.#storm.isKnownRevoked(version)
-    if ('version' in answer) {
+    if ('version' in answer && answer.version !== version) {
+      const isByHand = state === 'paused' || (state === 'halted' && !rollout.isSelfHalted)
+      const offer = `${answer.version} to ${machine.name}`
+      if (isByHand || !this.#tested.has(answer.version) || this.#storm.isKnownRevoked(answer.version))
+        this.break('stopped', offer)
+      if (left.has(answer.version) && !machine.isOld) this.break('left', offer)
+      if (!isStopped && asked.waiting === version) this.break('dropped', offer)
+    } else if ('version' in answer) {
       if (isStopped) this.break('stopped', `${version} to ${machine.name}`)
       if (left.has(version) && !machine.isOld) this.break('left', `${version} to ${machine.name}`)
     } else if (!isStopped && asked.waiting === version && machine.pin === undefined)
