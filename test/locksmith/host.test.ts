@@ -6,6 +6,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import t from 'tap'
 import {
+  checkForUpdate,
   findSessions,
   isGoingDown,
   lookAtUnits,
@@ -216,4 +217,15 @@ t.test('update.conf is read as the agent reads it', async t => {
   t.equal(await strategy('export REBOOT_STRATEGY=off', undefined), 'off')
   t.equal(await strategy(Buffer.from('\ufeffREBOOT_STRATEGY=off\r\n', 'utf16le'), 'reboot'), 'off')
   t.equal(await strategy('REBOOT_STRATEGY="reboot"\n', 'off'), 'off', 'the file of a drop-in still wins')
+})
+
+t.test('a machine that awaits its turn', async t => {
+  const folder = await ownFolder(t)
+  const bus = await FakeBus.open(t, folder)
+  const machine = await machineIn(folder, bus.env)
+  t.equal(await machine.awaitsTurn(), false)
+  await writeFile(join(folder, 'run/awaits-turn'), '')
+  t.equal(await machine.awaitsTurn(), true)
+  await checkForUpdate(bus.env)
+  t.strictSame(bus.heard, ['/com/coreos/update1 com.coreos.update1.Manager.AttemptScheduledUpdate []'])
 })
