@@ -1,5 +1,6 @@
 // builder.json, format 1. `orlop cluster` writes it on the builder, and each nightly run reads it.
 
+import { createHash } from 'node:crypto'
 import type { Arch } from '#lib/architecture.ts'
 import type { Report } from '#lib/fixes/report.ts'
 import { compareVersions, VERSION } from '../../update-engine/release/version.ts'
@@ -19,6 +20,8 @@ export interface Order {
   extensions: string[]
   isQuick: boolean
   patienceMs: number
+  /** `hold` of cluster.yml. */
+  hold?: string[] | undefined
   /** The URLs of the update server and of etcd. */
   server: string
   etcd: string
@@ -29,11 +32,16 @@ export interface Order {
   root: number
   files: string
   /** The Orlop that builds. `date` is that of its lock. One from before 0.5.0 has neither a commit nor its date. */
-  orlop: { hash: string; version: string; date: number } & Partial<OrlopVersion>
+  orlop: { hash: string; version: string; date: number; knowsHold?: true } & Partial<OrlopVersion>
   /** It changes with all of the above, and when a person asks for a run. The next run then compares the whole system. */
   stamp: string
   /** The release for this stamp is not rehearsed. */
   skipsRehearsal?: true
+  /**
+   * The first run for this stamp ends these of the builder's own holds. `tested` are those of the build and the rehearsal,
+   * which it can try without a risk to machines. An Orlop that does not know holds leaves it out, which means `tested`.
+   */
+  retry?: 'none' | 'tested' | 'all'
 }
 
 /** A machine of 2 GiB shows a little less. STATE takes a cache, four releases, a swap file and the work. */
@@ -114,12 +122,15 @@ export function memoryOfOrlop({ version, date, commit = 'unknown', commitDate }:
   return { orlop: version, orlopDate: String(date), ...ofCommit }
 }
 
+/** `recipeOf` names all of a release that is not a package or Node. No hold can leave a change of it out. */
+export function recipeOf({ orlop, files, variant, extensions }: Order): string {
+  const text = JSON.stringify([orlop.hash, orlop.version, files, variant, extensions])
+  return createHash('sha256').update(text).digest('hex')
+}
+
 /** `firstReport` is that of a builder that has not run yet. @param isBuilt the newest release is of this very order */
-export function firstReport(
-  { name, patienceMs, stamp, orlop }: Order,
-  nowMs: number,
-  isBuilt = false,
-): Report {
-  const memory = isBuilt ? { stamp, ...memoryOfOrlop(orlop) } : {}
+export function firstReport(order: Order, nowMs: number, isBuilt = false): Report {
+  const { name, patienceMs, stamp, orlop } = order
+  const memory = isBuilt ? { stamp, recipe: recipeOf(order), ...memoryOfOrlop(orlop) } : {}
   return { format: 1, builder: name, ranAt: nowMs, warnings: [], fixes: [], patienceMs, memory }
 }

@@ -53,6 +53,8 @@ export interface Settings extends FirewallSettings {
   updateServer?: string
   /** Such as `03:00-06:00` or `Sun 03:00-06:00`, in UTC; or `any`. */
   window: string
+  /** Debian's packages, or `node`, that stay at the version of the last release. */
+  hold?: string[]
   machines: Machine[]
 }
 
@@ -65,6 +67,9 @@ export const MACHINE_ID = /^[0-9a-f]{32}$/
 const TIME = '([01]\\d|2[0-3]):([0-5]\\d)'
 const WINDOW = new RegExp(`^(?:any|(?:(Mon|Tue|Wed|Thu|Fri|Sat|Sun) )?${TIME}-(?!\\2:\\3)${TIME})$`)
 const NAME = /^[a-z0-9][a-z0-9-]{0,31}$/
+const PACKAGE = /^[a-z0-9][a-z0-9+.-]{1,99}$/
+/** An image has about as many sources. */
+const HOLD_MAX = 100
 const DAY_MINUTES = 24 * 60
 const HEAD = '# The cluster of `orlop cluster`. This folder holds no secret, and belongs in git.\n\n{}'
 
@@ -100,6 +105,8 @@ export function decodeSettings(text: string, file: string): Settings {
     builder: top.text('builder', /^(cluster|here)$/, 'cluster or here') as Settings['builder'],
     ...(top.has('update-server') && { updateServer: top.text('update-server') }),
     window: top.text('window', WINDOW, 'two times in UTC, as in 03:00-06:00 or Sun 03:00-06:00, or any'),
+    // A list from which the last entry was deleted is an empty value.
+    ...(top.has('hold') && top.value('hold') !== '' && { hold: top.texts('hold') }),
     ...decodeFirewall({ firewall: top.value('firewall'), open: top.value('open') }, { text, file, lines }),
     machines,
   }
@@ -109,9 +116,12 @@ export function decodeSettings(text: string, file: string): Settings {
   return settings
 }
 
-function problemOf({ extensions, updateServer, machines }: Settings): string | undefined {
+function problemOf({ extensions, hold = [], updateServer, machines }: Settings): string | undefined {
   const odd = extensions.find(name => !NAME.test(name))
   if (odd !== undefined) return `"extensions" has '${odd}', which is not a valid extension name`
+  const unfit = hold.find(name => !PACKAGE.test(name))
+  if (unfit !== undefined) return `"hold" has '${unfit}'; it takes names of packages without a version, such as linux`
+  if (hold.length > HOLD_MAX) return `"hold" has more than ${HOLD_MAX} names`
   if (machines.length > MACHINES_MAX) return `it has more than ${MACHINES_MAX} machines`
   const twin = machines.find((one, at) => machines.findIndex(other => other.address === one.address) < at)
   if (twin !== undefined) return `two machines have the address ${twin.address}`

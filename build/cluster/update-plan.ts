@@ -19,6 +19,7 @@ interface UpdateFlags {
   goesBack: boolean
   isLocked?: boolean
   skipsRehearsal?: boolean
+  retries?: boolean
 }
 
 /** `rolloutTarget` returns the version that the machines get, and whether the server has it set. @throws UserError */
@@ -64,6 +65,11 @@ export function updateLines(
     ...(flags.goesBack
       ? [`The machines GO BACK to ${printable(before ?? 'the release before')}.`]
       : releaseLines(settings, offer, flags)),
+    ...(flags.goesBack && settings.builder === 'cluster'
+      ? [
+          'The builder holds the packages that the newer release has changed, until each has a higher version.',
+        ]
+      : []),
     ...(flags.goesBack && settings.firewall
       ? [
           'If that release is from before the firewall, their ports are open again; `orlop cluster status` then says so.',
@@ -76,7 +82,7 @@ export function updateLines(
 }
 
 function releaseLines(
-  { builder, updateServer }: Settings,
+  { builder, updateServer, hold = [] }: Settings,
   offer: Offer | undefined,
   flags: UpdateFlags,
 ): string[] {
@@ -89,6 +95,8 @@ function releaseLines(
   return [
     `${who}${flags.skipsRehearsal ? ', WITHOUT A REHEARSAL' : ''}.`,
     `That is rolled out, or ${offer ? `the newest release (${newest})` : 'the newest release'} if the system is still the same.`,
+    ...(hold.length > 0 ? [`cluster.yml holds ${hold.join(', ')}.`] : []),
+    ...(flags.retries ? ['Packages that the builder has held ARE TRIED AGAIN, also on the machines.'] : []),
     'Releases below the newest three are deleted, unless a machine may run them.',
     ...(offer?.rollout?.isBack ? [`THIS ENDS THE ROLL-BACK to ${printable(offer.rollout.version)}.`] : []),
   ]

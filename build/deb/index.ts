@@ -157,6 +157,16 @@ const SHA256 = /^[0-9a-f]{64}$/
 // No `..` and nothing absolute: the path becomes part of a URL, and of messages.
 const POOL_PATH = /^pool\/(?!.*\/\.\.\/)[A-Za-z0-9+._~%:/-]+\.deb$/
 
+/** `candidateFrom` reads the control file of a locked package, which has all that an index says but the file's place. */
+export function candidateFrom(
+  item: Pick<Candidate, 'name' | 'size' | 'sha256' | 'suite' | 'path'>,
+  control: string,
+): Candidate {
+  const file = { size: `${item.size}`, sha256: item.sha256, filename: item.path }
+  const stanza = new Map([...(parseStanzas(control)[0] ?? []), ...Object.entries(file)])
+  return { ...parseCandidate(item.suite, stanza), name: item.name }
+}
+
 function parseCandidate(suite: string, stanza: Stanza): Candidate {
   const name = stanza.get('package') ?? '?'
   const bad = (what: string): UserError =>

@@ -31,6 +31,20 @@ export function resolveGroup(
   return chosen.sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
+/** `UnresolvedError` says that the packages of an index do not fit together. */
+export class UnresolvedError extends UserError {
+  /** The message without its label and without the way from the request to the package. */
+  readonly problem: string
+  /** The packages that may be at fault, the likeliest first. */
+  readonly names: readonly string[]
+
+  constructor(message: string, hint: string, problem: string, names: readonly string[]) {
+    super(message, hint)
+    this.problem = problem
+    this.names = names
+  }
+}
+
 /** Debian's priorities, the highest first. */
 const PRIORITIES = ['required', 'important', 'standard', 'optional', 'extra']
 
@@ -95,7 +109,8 @@ class Resolver {
       providers.length > 0
         ? `it is a virtual package; name one of ${providers.join(', ')}`
         : 'correct the name'
-    throw new UserError(`${this.#label}: no suite has a package ${name}`, hint)
+    const problem = `no suite has a package ${name}`
+    throw new UnresolvedError(`${this.#label}: ${problem}`, hint, problem, [name])
   }
 
   #choose(candidate: Candidate, by?: Candidate): void {
@@ -178,10 +193,13 @@ class Resolver {
         // A package may conflict with a name that it provides itself: that excludes all other providers.
         const other = others.find(found => found.name !== candidate.name)
         if (other === undefined) continue
-        throw new UserError(
+        const problem = `${candidate.name} conflicts with ${formatDependency([conflict])}`
+        throw new UnresolvedError(
           `${this.#label}: ${this.#chain(candidate.name)} cannot be installed with ${this.#chain(other.name)} ` +
-            `(${candidate.name} conflicts with ${formatDependency([conflict])})`,
+            `(${problem})`,
           'remove one of them from the wanted packages, or exclude one with its reason',
+          problem,
+          [candidate.name, other.name, ...this.#bringers(candidate.name), ...this.#bringers(other.name)],
         )
       }
     }
@@ -192,16 +210,24 @@ class Resolver {
       const found = this.#index.get(name)
       return found === undefined ? `no suite has ${name}` : `${name} is at ${found.version}`
     })
-    return new UserError(
-      `${this.#label}: ${this.#chain(candidate.name)} needs ${formatDependency(dependency)}, but ${offers.join(' and ')}`,
+    const lack = `needs ${formatDependency(dependency)}, but ${offers.join(' and ')}`
+    return new UnresolvedError(
+      `${this.#label}: ${this.#chain(candidate.name)} ${lack}`,
       'the mirror may be half updated: try again later, or exclude the package with its reason',
+      `${candidate.name} ${lack}`,
+      [candidate.name, ...dependency.map(({ name }) => name), ...this.#bringers(candidate.name)],
     )
   }
 
   /** Returns the dependency chain from the request to a package: `wanted docker.io → containerd → runc`. */
   #chain(name: string): string {
-    const names = [name]
-    for (let by = this.#wantedBy.get(name); by !== undefined; by = this.#wantedBy.get(by)) names.unshift(by)
-    return `wanted ${names.join(' → ')}`
+    return `wanted ${[...this.#bringers(name).reverse(), name].join(' → ')}`
+  }
+
+  /** Returns the package that has brought this one, the one that has brought that, and so on. */
+  #bringers(name: string): string[] {
+    const names: string[] = []
+    for (let by = this.#wantedBy.get(name); by !== undefined; by = this.#wantedBy.get(by)) names.push(by)
+    return names
   }
 }

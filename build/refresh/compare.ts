@@ -8,6 +8,7 @@ import { compareVersions } from '../deb/version.ts'
 import { TARGET_GROUP } from '../tools/cross.ts'
 import { variantLock } from '../variants/lock.ts'
 import type { Variant } from '../variants/variant.ts'
+import { isKernel } from './notes.ts'
 
 /** `Contents` is what a release is made of. */
 export interface Contents {
@@ -31,6 +32,13 @@ export interface SourceChange {
   to: string
   /** Its packages on the new side. */
   packages: LockedPackage[]
+}
+
+/** `Upload` is another version of a source that both sides have, or of Node. */
+export interface Upload {
+  source: string
+  from: string
+  to: string
 }
 
 const SHIPPED_GROUPS = ['root', 'kernel', 'initrd', FIRMWARE]
@@ -79,10 +87,40 @@ export function changesBetween(before: Contents, after: Contents, hint: string):
     for (const [was, is] of pairs)
       if (compareVersions(is.version, was.version) < 0)
         throw new UserError(`the package ${is.name} would go down from ${was.version} to ${is.version}`, hint)
-    // The shortest version is the source's own, without an epoch or a prefix of one package.
-    const [was, is] = pairs.toSorted((a, b) => a[1].version.length - b[1].version.length)[0] ?? []
-    return was === undefined ? [] : { source, from: was.version, to: is!.version, packages }
+    return pairs.length === 0 ? [] : { source, ...versionsOf(pairs), packages }
   })
+}
+
+/** `uploadsBetween` takes versions that go down as well. */
+export function uploadsBetween(before: readonly LockedPackage[], after: readonly LockedPackage[]): Upload[] {
+  const old = Map.groupBy(before, sourceNameOf)
+  return [...Map.groupBy(after, sourceNameOf)].flatMap(([source, packages]) => {
+    const had = old.get(source)
+    const pairs = had === undefined ? [] : pairsOf(had, packages).filter(([was, is]) => was.sha256 !== is.sha256)
+    return pairs.length === 0 ? [] : { source, ...versionsOf(pairs) }
+  })
+}
+
+/** `uploadsIn` returns all that a hold could take out of a release. `isTool` marks what only the build uses. */
+export function uploadsIn(after: Contents, before: Contents): (Upload & { isTool: boolean })[] {
+  const shipped = new Set(packagesIn(after).map(sourceNameOf))
+  const node = after.node === before.node ? [] : [{ source: 'node', from: before.node, to: after.node }]
+  return [
+    ...uploadsBetween(before.lock.packages, after.lock.packages).map(one => ({ ...one, isTool: !shipped.has(one.source) })),
+    ...node.map(one => ({ ...one, isTool: false })),
+  ]
+}
+
+/** `sourceNameOf` returns the name by which people know a package's source. */
+export function sourceNameOf(item: Pick<LockedPackage, 'path'>): string {
+  const source = sourceOf(item)
+  return isKernel(source) ? 'linux' : source
+}
+
+/** The shortest version is the source's own, without an epoch or a prefix of one package. */
+function versionsOf(pairs: readonly [LockedPackage, LockedPackage][]): { from: string; to: string } {
+  const [was, is] = pairs.toSorted((a, b) => a[1].version.length - b[1].version.length)[0]!
+  return { from: was.version, to: is.version }
 }
 
 function pairsOf(had: LockedPackage[], has: LockedPackage[]): [LockedPackage, LockedPackage][] {
@@ -96,6 +134,6 @@ function packagesIn({ lock, shipped }: Contents): LockedPackage[] {
 }
 
 /** The pool has a folder for each source. */
-function sourceOf({ path }: LockedPackage): string {
+function sourceOf({ path }: Pick<LockedPackage, 'path'>): string {
   return path.split('/').at(-2)!
 }

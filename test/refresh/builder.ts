@@ -7,7 +7,7 @@ import { decodeReport } from '#lib/fixes/codec.ts'
 import { silent } from '#lib/progress.ts'
 import { Releases } from '../../build/cluster/host/releases.ts'
 import { runNight, type Works } from '../../build/cluster/nightly/host/night.ts'
-import type { Order } from '../../build/cluster/order.ts'
+import { firstReport, type Order } from '../../build/cluster/order.ts'
 import { openKeys } from '../../build/release/host/keeper.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
 import { DAY_MS } from '../../build/release/time.ts'
@@ -28,7 +28,8 @@ export async function afterNodesFix(t: Test) {
   await copy.make(debian.builder, { isQuick: true })
   await copy.offer()
   await cp(copy.path, served.path, { recursive: true })
-  let report: string | undefined
+  const first = { name: 'core-01', stamp: served.path, patienceMs: DAY_MS, orlop: ORLOP } as Order
+  let report = JSON.stringify(firstReport(first, debian.now, true))
   /** Returns the outcome, the roll-outs that it has started, and its failure. */
   const night = async (releases: Releases, works: Partial<Works> = {}, orlop = ORLOP) => {
     const targets: string[] = []

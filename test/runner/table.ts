@@ -278,6 +278,13 @@ export const LISTED: readonly Listed[] = [
     of: ['build/cluster'],
   },
   {
+    path: 'build/cluster/nightly/host/holds.test.ts',
+    needs: 'processes',
+    tier: 'quick',
+    seconds: 5,
+    of: ['build/cluster'],
+  },
+  {
     path: 'build/cluster/nightly/host/night.test.ts',
     needs: 'processes',
     tier: 'quick',

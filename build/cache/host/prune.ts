@@ -21,6 +21,8 @@ export interface Survey {
 export interface PruneRequest {
   bytesMax: number
   keepsDownloads?: boolean
+  /** The hashes of downloads that must stay. */
+  keptDownloads?: ReadonlySet<string>
   /** Files that name entries which must stay, in addition to those that the cache knows. */
   holders: readonly string[]
   /** Reports what would be removed, and removes nothing. */
@@ -76,7 +78,7 @@ export async function pruneCache(cache: Cache, request: PruneRequest): Promise<P
   const pruned = whilePruning(cache.root, () => {
     const isNeeded = neededTest(entries, neededEntries(cache.root, request.holders))
     const isKept = (entry: Entry) =>
-      isNeeded(entry) || (request.keepsDownloads === true && entry.kind === DOWNLOADS)
+      isNeeded(entry) || (entry.kind === DOWNLOADS && (request.keepsDownloads === true || request.keptDownloads?.has(entry.key) === true))
     const victims = new Set(chooseVictims(entries, request.bytesMax, isKept))
     const left = entries.filter(entry => !victims.has(entry))
     if (!request.isDryRun) {

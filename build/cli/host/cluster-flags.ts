@@ -149,6 +149,11 @@ export const CLUSTER_FLAGS: Record<string, Flag> = {
     help: 'update: do not try the release in a virtual machine first',
     actions: ['update'],
   },
+  retry: {
+    type: 'boolean',
+    help: 'update: take the packages again that the builder holds since a halt or --back',
+    actions: ['update'],
+  },
   quick: { type: 'boolean', help: 'compress faster, for a trial; the image is larger', actions: BUILDING },
   'passphrase-file': { ...KEY_FLAGS['passphrase-file']!, actions: [...BUILDING, 'remove', 'apply', 'rekey'] },
   json: { type: 'boolean', help: 'status: print JSON', actions: ['status'] },

@@ -102,6 +102,7 @@ const ACTIONS: Record<string, Action> = {
         isQuick: parsed.set('quick'),
         isLocked: parsed.set('locked'),
         skipsRehearsal: parsed.set('no-rehearsal'),
+        retries: parsed.set('retry'),
       }),
   },
   ssh: {

@@ -37,9 +37,9 @@ export async function refresh(publisher: Publisher, job: Refresh, context: LookC
     await publishChannels(publisher, channel, { days: job.days, trustsClock })
   const last = lastOf(survey, context.variant)
   const baseline = last && (await contentsOf(publisher, survey, last.version))
-  const look = await lookForFixes({ baseline, isFirst: last === undefined }, context)
+  const look = await lookForFixes({ baseline, isFirst: last === undefined, holds: [] }, context)
   for (const line of lookLines(look)) context.progress.note(line)
-  const needsPerson = look.warnings.length > 0
+  const needsPerson = look.warnings.length > 0 || look.held !== undefined
   const same = last && lockOfSame(look.contents, baseline)
   const isSame = same !== undefined && holdsSame(last!, await job.build(last!.version, same))
   // A run that was cut off has left its release behind, which no channel has ever named.

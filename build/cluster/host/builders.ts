@@ -38,6 +38,16 @@ const HOME = '.cache/orlop-builder'
 const STEP_MS_MAX = 8 * 3_600_000
 const UNPRIVILEGED = { isUnprivileged: true }
 
+/** `BuildError` is the build's own verdict, for which a package may be to blame. A killed or stalled build has none. */
+export class BuildError extends UserError {
+  readonly detail: string
+
+  constructor(detail: string) {
+    super(`the build has failed: ${detail}`)
+    this.detail = detail
+  }
+}
+
 /** `whyNotHere` returns the launcher's reason why this computer cannot build, if it has one. */
 export function whyNotHere(): string | undefined {
   return process.env.ORLOP_CANNOT_BUILD || undefined
@@ -62,9 +72,9 @@ export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): 
     const [status, killer] = await once(child, 'close')
     if (status === 0) return
     if (stall.signal.aborted) throw new UserError(`the build ${stall.describe()}`)
+    if (!killer) throw job.isLookOnly ? new UserError(last) : new BuildError(last)
     const hint = killer === 'SIGKILL' ? 'the machine may lack memory' : undefined
-    const why = killer ? `it was killed by ${killer}` : last
-    throw new UserError(job.isLookOnly && !killer ? why : `the build has failed: ${why}`, hint)
+    throw new UserError(`the build has failed: it was killed by ${killer}`, hint)
   }
 }
 

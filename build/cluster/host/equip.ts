@@ -33,7 +33,7 @@ export interface EquipWish {
   /** Absent, the builder compresses as it has. */
   isQuick?: boolean
   /** A person asks for a run: the builder gets this computer's Orlop, unless its own is newer. */
-  run?: { skipsRehearsal: boolean }
+  run?: { skipsRehearsal: boolean; retriesAll?: boolean }
   /** This computer has just made the cluster's first release, which the builder need not make again. */
   isFirst?: boolean
 }
@@ -76,6 +76,8 @@ export async function builderLines(
       await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
       const { differs } = await compare(session, machine, seen.order, work.path)
       if (differs) lines.push(`${name} builds from the folder as it is now.`)
+      if (ignoresHold(seen.order, settings))
+        lines.push(`${name} gets this computer's Orlop, because its own does not know "hold".`)
     }
   }
   return lines
@@ -169,6 +171,7 @@ async function equip(
     orlop,
     stamp: randomBytes(8).toString('hex'),
     ...(wish.run?.skipsRehearsal && { skipsRehearsal: true }),
+    retry: wish.run === undefined ? 'none' : wish.run.retriesAll ? 'all' : 'tested',
   }
   const shell = await session.reach.machine(machine)
   const cargo = Object.entries({ ...program, ...archives }).map(([name, { path }]) => ({
@@ -195,7 +198,7 @@ async function compare(
   old: Order | undefined,
   work: string,
 ) {
-  const { id, architecture, variant, extensions, window } = folder.settings
+  const { id, architecture, variant, extensions, window, hold } = folder.settings
   const archives = await packFolder(work, folder.path)
   const root = await folder.rootVersion()
   if (root === 0 && (old?.root ?? 0) > 0)
@@ -212,6 +215,7 @@ async function compare(
     format: 1 as const,
     ...{ name: machine.name, id, architecture, variant, extensions, patienceMs: patienceOf(window) },
     ...{ server: updateUrl(machine), etcd: ETCD, keys: KEYS_PLACE, releases: RELEASES_PLACE },
+    hold: hold?.length ? hold : undefined,
     root,
     files: archives['cluster.tar']!.hash,
   }
@@ -227,7 +231,8 @@ async function chooseOrlop(
   work: string,
 ): Promise<{ orlop: Order['orlop']; program?: Archives }> {
   // An Orlop from before `rekey` would refuse a root document that the former one has not signed.
-  if (old !== undefined && run === undefined && old.root >= session.folder.chain) return { orlop: old.orlop }
+  const { chain, settings } = session.folder
+  if (old !== undefined && run === undefined && old.root >= chain && !ignoresHold(old, settings)) return { orlop: old.orlop }
   const own = await orlopHere(session)
   if (old !== undefined && isOlderOrlop(own, old.orlop)) {
     session.progress.note("The builder keeps its Orlop, which is newer than this computer's.")
@@ -236,8 +241,12 @@ async function chooseOrlop(
   refuse(whyTooOld(session, cluster), 'the builder was not changed')
   const program = await session.pack(work)
   const hashes = Object.values(program).map(({ hash }) => hash)
-  const orlop = { hash: createHash('sha256').update(hashes.join()).digest('hex'), ...own }
+  const orlop = { hash: createHash('sha256').update(hashes.join()).digest('hex'), ...own, knowsHold: true as const }
   return orlop.hash === old?.orlop.hash ? { orlop } : { orlop, program }
+}
+
+function ignoresHold({ orlop }: Order, { hold = [] }: Settings): boolean {
+  return hold.length > 0 && orlop.knowsHold !== true
 }
 
 function archiveOf(files: Readonly<Record<string, string>>): AsyncIterable<Uint8Array> {

@@ -1,8 +1,10 @@
 import { UserError } from '#lib/errors.ts'
 import { decodeReport } from '#lib/fixes/codec.ts'
+import { heldLines } from '#lib/fixes/judge.ts'
 import { printable } from '#lib/printable.ts'
 import type { Group, ReleaseList } from '../../../update-engine/server/api.ts'
 import { Cache } from '../../cache/host/cache.ts'
+import { ownersWishes } from '../../refresh/hold.ts'
 import { needRehearsal } from '../../refresh/host/rehearse.ts'
 import { FAILURE } from '../builder/job.ts'
 import { jsonOf, linesOf, script, sh } from '../script.ts'
@@ -36,6 +38,8 @@ export interface UpdateOptions {
   /** Takes the packages that came with Orlop, and asks no mirror for newer ones. */
   isLocked?: boolean
   skipsRehearsal?: boolean
+  /** Ends the holds that the builder has set. */
+  retries?: boolean
   isDryRun?: boolean
   /** Asks nothing at a terminal. */
   isSure?: boolean
@@ -66,6 +70,11 @@ export async function update(session: Session, options: UpdateOptions): Promise<
     throw new UserError(`${lacking.machine.name} lacks the new root key`, 'run `orlop cluster apply` first')
   if (folder.exposedBy !== undefined && !options.goesBack) refuse([exposedLine(folder.exposedBy)])
   if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
+  if (options.retries && (isHere || options.goesBack))
+    throw new UserError(
+      '--retry ends the holds of a builder',
+      'it goes neither with --back nor with "builder: here"',
+    )
   // A roll-back builds nothing, and must not wait for a mended folder.
   if (!options.goesBack) refuse(await buildMistakes(folder, folder.settings))
   const told = await readOffer(session, server).catch((error: unknown) => {
@@ -81,6 +90,7 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   if (options.isDryRun) return
   await confirmAtTerminal(session, options.isSure)
   if (isHere) await releases.unlock()
+  let held: string[] = []
   const version = await withLock(session, cluster, async () => {
     // A colleague's command may have ended meanwhile, and the builder must not get an older folder or Orlop.
     const now = await survey(
@@ -90,12 +100,18 @@ export async function update(session: Session, options: UpdateOptions): Promise<
     needDescent(session, now)
     await prepareUpdateServer(session, cluster)
     if (isHere) await releaseHere(session, cluster, server, options)
-    else if (!options.goesBack) await releaseThere(session, now, needServer(session, now), options)
+    else if (!options.goesBack) {
+      // The plan has said that this command ends a roll-back.
+      const retries = options.retries === true || offer?.rollout?.isBack === true
+      held = await releaseThere(session, now, needServer(session, now), { ...options, retries })
+    }
     const running = answering(cluster).map(({ seen }) => seen.version)
     return await rollOut(session, server, { goesBack: options.goesBack, shown: offer }, running)
   })
   const behind = cluster.filter(({ seen }) => seen?.version !== version)
-  if (behind.length === 0) return print(`All machines run ${version}, which is up to date.`)
+  for (const line of held) print(line)
+  if (behind.length === 0)
+    return print(`All machines run ${version}${held.length === 0 ? ', which is up to date' : ''}.`)
   if (!options.isNow) {
     const when = windowWords(folder.settings)
     return print(
@@ -145,7 +161,11 @@ async function releaseHere(
     await push(session, server)
     if (goesBack) return
     const offered = await releases.offered()
-    const wish = { isQuick, packages: { isLocked }, taken: running }
+    const wish = {
+      isQuick,
+      packages: { isLocked, holds: ownersWishes(session.folder.settings.hold) },
+      taken: running,
+    }
     const next = await releases.make(await builderIn(session, cluster), wish)
     const former = commonVersion(running)!
     if (
@@ -172,15 +192,18 @@ async function releaseHere(
   }
 }
 
-/** The builder has the keys, so a colleague who lacks them can update too. */
+/** The builder has the keys, so a colleague who lacks them can update too. It returns a line for each hold. */
 async function releaseThere(
   session: Session,
   cluster: readonly Surveyed[],
   server: Machine,
-  { isQuick, skipsRehearsal = false }: UpdateOptions,
-): Promise<void> {
+  { isQuick, skipsRehearsal = false, retries }: UpdateOptions,
+): Promise<string[]> {
   const { name } = server
-  await settleBuilder(session, cluster, { isQuick, run: { skipsRehearsal } })
+  await settleBuilder(session, cluster, {
+    isQuick,
+    run: { skipsRehearsal, ...(retries && { retriesAll: true }) },
+  })
   let last = ''
   const onLine = (line: string) => {
     last = printable(line)
@@ -198,6 +221,7 @@ async function releaseThere(
       `${name}: ${report?.failure?.why ?? (last.replace(FAILURE, '') || 'the builder has not run')}`,
       `see \`orlop cluster ssh ${name} journalctl -u orlop-builder\``,
     )
+  return report === undefined ? [] : heldLines(report, Date.now())
 }
 
 async function ask<T extends object>(

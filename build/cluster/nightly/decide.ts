@@ -1,7 +1,14 @@
 // The decisions of a nightly run.
 
 import { waitingFixes } from '#lib/fixes/judge.ts'
-import { CVES_MAX, FIXES_MAX, type Fix, type Report, WHY_LENGTH_MAX } from '#lib/fixes/report.ts'
+import {
+  CVES_MAX,
+  FIXES_MAX,
+  type Fix,
+  type Report,
+  WARNINGS_MAX,
+  WHY_LENGTH_MAX,
+} from '#lib/fixes/report.ts'
 import { printable } from '#lib/printable.ts'
 import type { Channel } from '../../../update-engine/release/channel.ts'
 import { compareVersions } from '../../../update-engine/release/version.ts'
@@ -17,7 +24,10 @@ import { commonVersion, spentVersions } from '../versions.ts'
 /** `Fleet` is what the update server knows. `running` has a version for each machine, also for those that are away. */
 export interface Fleet {
   running: string[]
-  rollout: Pick<Rollout, 'version' | 'state' | 'isBack' | 'before'> | undefined
+  rollout:
+    | (Pick<Rollout, 'version' | 'state' | 'isBack' | 'before' | 'why' | 'mayResume'> &
+        Partial<Pick<Rollout, 'startedAt' | 'failed'>>)
+    | undefined
 }
 
 /** `Memory` is the builder's own part of the report. */
@@ -40,6 +50,18 @@ export type Memory = Partial<{
   rejectedWhy: string
   /** A release that the update server has yet to be told of. */
   pending: string
+  /** The `Findings` of search.ts, as JSON, and the stamp for which `retry` of the order was obeyed. */
+  findings: string
+  retried: string
+  /** The mark of the last stopped roll-out that the builder has learned from, its release, and the good one before. */
+  stop: string
+  stopped: string
+  good: string
+  /** The newest release's `recipeOf`, and the first release that had it. */
+  recipe: string
+  recipeSince: string
+  /** Why no release is made until a person asks for one. */
+  blocked: string
 }>
 
 /** `withFailure` keeps the time of the first failure in a row, unless the clock was ahead then. */
@@ -51,7 +73,8 @@ export function withFailure(report: Report, why: string, nowMs: number): Report 
 /** `withWarnings` adds warnings to a report, in place of those with the same keys. */
 export function withWarnings(report: Report, warnings: Report['warnings']): Report {
   const others = report.warnings.filter(old => !warnings.some(({ key }) => key === old.key))
-  return { ...report, warnings: [...warnings.map(one => ({ ...one, why: bounded(one.why) })), ...others] }
+  const added = warnings.map(one => ({ ...one, why: bounded(one.why) }))
+  return { ...report, warnings: [...added, ...others].slice(0, WARNINGS_MAX) }
 }
 
 /** `lossOf` returns a warning if the builder lacks releases that its channel offers, or has none at all. */
@@ -143,18 +166,22 @@ export function nextFixes(
   const waiting = running.length === 0 ? report.fixes : waitingFixes(report, running)
   // After nights without a look, a fix counts from the first of them, since it may have waited that long.
   const dueAt = Math.min(Number(report.memory?.seenAt ?? nowMs) + DAY_MS, nowMs)
+  const isInBaseline = ({ release }: Fix) =>
+    release !== undefined && baseline !== undefined && compareVersions(release, baseline) <= 0
   const fresh = changes.map((change): Fix => {
     const old = waiting.find(({ source }) => source === change.source)
     const since = Math.min(old?.since ?? dueAt, nowMs)
-    if (old?.to === change.to) return { ...old, since }
+    if (old?.to === change.to) {
+      // The release that had it was stopped. Machines with a later one may still lack it.
+      const { release: _, ...fix } = old
+      return { ...fix, since }
+    }
     // The changelog of a release that is on its way is not part of these changes.
     const before = old?.to === change.from ? old : undefined
     const cves = [...change.cves, ...(before?.cves ?? [])].slice(0, CVES_MAX)
     const cveCount = change.cveCount + (before?.cveCount ?? 0)
     return { ...change, from: before?.from ?? change.from, cves, cveCount, since }
   })
-  const isInBaseline = ({ release }: Fix) =>
-    release !== undefined && baseline !== undefined && compareVersions(release, baseline) <= 0
   const kept = report.fixes.filter(
     fix =>
       isInBaseline(fix) &&

@@ -8,7 +8,7 @@ import { FAILURE } from '../builder/job.ts'
 import { ORDER_FILE, type Order } from '../order.ts'
 import { withCache } from './host/cache.ts'
 import { type Outcome, runNight } from './host/night.ts'
-import { worksFor } from './host/works.ts'
+import { keptFor, worksFor } from './host/works.ts'
 
 /** The unit takes 2 for a success, because only 1 should start the timer for another try. */
 const STATUS: Record<Outcome, number> = { good: 0, again: 1, failed: 2 }
@@ -22,8 +22,9 @@ try {
   const stop = new AbortController()
   const { signal } = stop
   process.once('SIGTERM', () => stop.abort())
-  const outcome = await withCache(cache =>
-    runNight(order, worksFor(order, { cache, progress, signal, tokenFile })),
+  const outcome = await withCache(
+    cache => runNight(order, worksFor(order, { cache, progress, signal, tokenFile })),
+    () => keptFor(order, progress),
   )
   process.exitCode = STATUS[outcome]
 } catch (error) {

@@ -39,6 +39,8 @@ export interface RelockContext {
   canFetch?(item: LockedPackage, suites: Lock['suites']): Promise<boolean>
   /** Hears of each optional suite that does not deliver. Without it, that is a note. */
   onLag?(lag: Lag): void
+  /** Makes the lock in place of `resolve`, which it may call again after it has changed the index. */
+  settle?(index: PackageIndex, resolve: () => Lock, request: Request): Promise<Lock>
 }
 
 /**
@@ -78,42 +80,66 @@ export async function makeLock(context: RelockContext): Promise<Lock> {
       }
     }
     await takeOffers(index, offers, context)
-    const groups: Lock['groups'] = {}
-    const packages = new Map<string, LockedPackage>()
-    for (const [name, group] of Object.entries(request.groups)) {
-      const label = `${context.requestName}: group ${name}`
-      const kept = (context.previous?.packages ?? []).filter(
-        ({ suite, name }) => gone.has(suite) && group.wanted.includes(name),
-      )
-      const wanted = group.wanted.filter(wish => !kept.some(({ name }) => name === wish))
-      const resolved = resolveGroup(index, { ...group, wanted }, request.architecture, label)
-      // Only the previous lock knows the dependencies of the kept packages.
-      const before = kept.length === 0 ? [] : (context.previous?.groups[name] ?? [])
-      groups[name] = [...new Set([...resolved.map(candidate => candidate.name), ...before])].sort()
-      for (const candidate of resolved) packages.set(candidate.name, lockedOf(candidate))
-    }
-    for (const item of context.previous?.packages ?? [])
-      if (!packages.has(item.name) && Object.values(groups).some(names => names.includes(item.name)))
-        packages.set(item.name, item)
-    task.end(`${packages.size} of ${index.size} packages`)
-    const architecture = archCalled(request.architecture) ?? DEFAULT_ARCH
-    // A mirror may drop an optional suite, or keep only that one fresh. Neither may move the date.
-    const dated = suites.filter(
-      one => !request.suites.some(({ name, optional }) => optional && name === one.name),
-    )
-    const lock: Lock = {
-      version: 1,
-      ...(architecture === DEFAULT_ARCH ? {} : { architecture }),
-      date: Math.max(...dated.map(suite => suite.date)),
-      request: requestHash(request),
-      suites,
-      groups,
-      packages: [...packages.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
-    }
-    return withNeeds(lockExtensions(lock, index, context.extensions ?? new Map(), request), index, request)
+    const resolve = () => lockFrom(index, suites, gone, context)
+    const lock = context.settle === undefined ? resolve() : await context.settle(index, resolve, request)
+    task.end(`${lock.packages.length} of ${index.size} packages`)
+    return lock
   } finally {
     if (context.transport === undefined) transport.close()
   }
+}
+
+/** @param gone the suites that have left the mirrors */
+function lockFrom(
+  index: PackageIndex,
+  suites: Lock['suites'],
+  gone: ReadonlySet<string>,
+  context: RelockContext,
+): Lock {
+  const { request } = context
+  const lenient = context.settle === undefined ? request : withoutVoidExclusions(request, index)
+  const groups: Lock['groups'] = {}
+  const packages = new Map<string, LockedPackage>()
+  for (const [name, group] of Object.entries(lenient.groups)) {
+    const label = `${context.requestName}: group ${name}`
+    const kept = (context.previous?.packages ?? []).filter(
+      ({ suite, name }) => gone.has(suite) && group.wanted.includes(name),
+    )
+    const wanted = group.wanted.filter(wish => !kept.some(({ name }) => name === wish))
+    const resolved = resolveGroup(index, { ...group, wanted }, request.architecture, label)
+    // Only the previous lock knows the dependencies of the kept packages.
+    const before = kept.length === 0 ? [] : (context.previous?.groups[name] ?? [])
+    groups[name] = [...new Set([...resolved.map(candidate => candidate.name), ...before])].sort()
+    for (const candidate of resolved) packages.set(candidate.name, lockedOf(candidate))
+  }
+  for (const item of context.previous?.packages ?? [])
+    if (!packages.has(item.name) && Object.values(groups).some(names => names.includes(item.name)))
+      packages.set(item.name, item)
+  const architecture = archCalled(request.architecture) ?? DEFAULT_ARCH
+  // A mirror may drop an optional suite, or keep only that one fresh. Neither may move the date.
+  const dated = suites.filter(
+    one => !request.suites.some(({ name, optional }) => optional && name === one.name),
+  )
+  const lock: Lock = {
+    version: 1,
+    ...(architecture === DEFAULT_ARCH ? {} : { architecture }),
+    date: Math.max(...dated.map(suite => suite.date)),
+    request: requestHash(request),
+    suites,
+    groups,
+    packages: [...packages.values()].sort((a, b) => (a.name < b.name ? -1 : 1)),
+  }
+  return withNeeds(lockExtensions(lock, index, context.extensions ?? new Map(), lenient), index, request)
+}
+
+/** An exclusion of a package that no suite has may be a developer's typo. At night, Debian has removed that package. */
+function withoutVoidExclusions(request: Request, index: PackageIndex): Request {
+  const isKnown = ([key]: [string, string]) => key.split('>').every(name => index.get(name) !== undefined)
+  const groups = Object.entries(request.groups).map(([name, group]) => [
+    name,
+    { ...group, exclude: Object.fromEntries(Object.entries(group.exclude).filter(isKnown)) },
+  ])
+  return { ...request, groups: Object.fromEntries(groups) }
 }
 
 /**

@@ -1,4 +1,3 @@
-import { gunzipSync } from 'node:zlib'
 import { type Arch, DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Progress } from '#lib/progress.ts'
@@ -6,12 +5,9 @@ import { pinnedNode } from '../../bundle/host/pinned.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { recipePath } from '../../deb/extensions.ts'
 import { openToolsFor } from '../../deb/host/fallback.ts'
-import { fetchPackages, listPackages, SupersededError } from '../../deb/host/fetch.ts'
-import { XZ_ARGUMENTS } from '../../deb/host/native-xz.ts'
+import { listPackages, SupersededError } from '../../deb/host/fetch.ts'
 import type { RelockContext } from '../../deb/host/relock.ts'
 import { lockVariants, readLock, readRecipe, relockContext } from '../../deb/host/repository.ts'
-import { supplyOf } from '../../deb/host/supply.ts'
-import { type PackageContents, unpackPackages } from '../../deb/host/unpack.ts'
 import type { Lock } from '../../deb/lock.ts'
 import type { Lag } from '../../deb/optional.ts'
 import type { ExtensionRecipe } from '../../extensions/recipe.ts'
@@ -19,20 +15,22 @@ import { replacingNode } from '../../node/host/locked.ts'
 import { refreshNode } from '../../node/host/refresh.ts'
 import { compareNodeVersions } from '../../node/versions.ts'
 import { timeText } from '../../release/time.ts'
-import { readContent } from '../../rootfs/host/read-content.ts'
 import { emulatorWords } from '../../tools/cross.ts'
 import { readVariant } from '../../variants/host/read.ts'
-import { cvesIn, type Entry, entriesSince, parseChangelog } from '../changelog.ts'
 import {
   type Contents,
   changesBetween,
   contentsOf,
   NEEDED_GROUPS,
   type SourceChange,
+  sourceNameOf,
   type Use,
 } from '../compare.ts'
-import { type Change, changeLine, isKernel, notesOf } from '../notes.ts'
+import { type HeldLock, type Hold, type HoldWish, holdNode } from '../hold.ts'
+import { type Change, changeLine } from '../notes.ts'
 import { type Warning, warningsOn, warningsOnLag } from '../warnings.ts'
+import { describe, describeHeld } from './describe.ts'
+import { holdingFor } from './holding.ts'
 
 export interface LookWish {
   /** The release to compare with. Without one, that is the lock which came with Orlop. */
@@ -43,6 +41,13 @@ export interface LookWish {
   isLocked?: boolean | undefined
   /** Refuses indexes from before this time, in seconds since the epoch. */
   dateMin?: number | undefined
+  /**
+   * The sources that keep the baseline's version. With a list, even an empty one, so does a source that the mirror has
+   * withdrawn or that does not fit the others. Without a list or without a baseline, that is an error.
+   */
+  holds?: readonly HoldWish[] | undefined
+  /** Also holds a source whose files the mirror lacks. */
+  holdsMissing?: boolean
 }
 
 /** `Look` is what the next release would be made of. */
@@ -51,6 +56,8 @@ export interface Look {
   changes: Change[]
   notes: string
   warnings: Warning[]
+  /** `fix` is what machines lack because of a hold. It is absent for a tool, and for a version that is withdrawn. */
+  held?: (Hold & { fix?: Change })[]
 }
 
 export interface LookContext {
@@ -68,9 +75,6 @@ export interface LookContext {
 const OLD_MIRROR = 'the mirror is behind; try again later, or use another one'
 const HALF_MIRROR = 'it may be half synchronised; try again later, or use another one'
 const OLD_LOCK = "the last release has newer fixes than Orlop's lock; add --refresh, or leave --locked out"
-const CHANGELOG = /^usr\/share\/doc\/[^/]+\/changelog(\.Debian)?\.gz$/
-/** The kernel's has 3 MB. */
-const CHANGELOG_BYTES_MAX = 64 << 20
 
 /**
  * `lookForFixes` resolves the packages in use again, and takes Node's newest fix. It writes only to the cache.
@@ -90,11 +94,9 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
     return { contents, changes: [], notes: '', warnings: [] }
   }
 
-  const { lock, lags } = await resolve(
-    use,
-    { released: wish.baseline?.lock, own: (await own()).lock },
-    context,
-  )
+  const holding = wish.baseline && wish.holds && holdingFor(wish.baseline, wish.holds, context)
+  const locks = { released: wish.baseline?.lock, own: (await own()).lock }
+  const { lock, lags, holds, offered } = await resolve(use, locks, holding, context)
   if (lock.date < (wish.dateMin ?? 0))
     throw new UserError(
       `the mirror's indexes are of ${timeText(lock.date * 1000)}, and the last release had newer ones`,
@@ -103,16 +105,49 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
   const emulator = async () =>
     arch === OWN_ARCH ? [] : emulatorWords((await openToolsFor(lock, context)).folder, arch)
   const { node, trouble } = await refreshNode(root, baseline.lock.node, { ...context, emulator })
-  const contents = contentsIn({ ...lock, ...(node && { node }) })
+  const newest = contentsIn({ ...lock, ...(node && { node }) })
+  const kept = contentsIn({ ...lock, ...(baseline.lock.node && { node: baseline.lock.node }) })
+  // A newer Orlop may bring a Node of its own, which no hold keeps out.
+  const heldNode =
+    holding && kept.node === baseline.node ? holdNode(wish.holds!, kept.node, newest.node) : undefined
+  const contents = heldNode === undefined ? newest : kept
   const warnings = [...warningsOn(contents, Date.now()), ...lags.flatMap(warningsOnLag)]
   if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
   const before = wish.isFirst ? contents : (wish.baseline ?? withoutLost(baseline, lock, lags))
-  return { ...(await describe(before, contents, context)), warnings }
+  try {
+    const sources = compare(before, contents, OLD_MIRROR)
+    const described = await describe(
+      { baseline: before, contents, sources, keepsAll: Boolean(holding) },
+      context,
+    )
+    const held = await describeHeld(
+      [...holds, ...(heldNode ? [heldNode] : [])],
+      offered,
+      { baseline: before, contents },
+      context,
+    )
+    return { contents, ...described, warnings, ...(held.length > 0 && { held }) }
+  } catch (error) {
+    if (!(error instanceof SupersededError)) throw error
+    // Only a package that stays from an optional suite has a date of its own. No index lists it.
+    if (error.packages.every(({ date }) => date !== undefined))
+      throw new UserError(
+        `${error.message}, and machines must not get an older version`,
+        `use a mirror that has ${error.packages[0]!.suite}, or allow the snapshot service`,
+      )
+    const problem = `the mirror lists ${listPackages(error.packages)}, and lacks the files`
+    if (!holding || !wish.holdsMissing) throw new UserError(problem, HALF_MIRROR)
+    const missing = error.packages.map(
+      (item): HoldWish => ({ source: sourceNameOf(item), cause: 'files', why: problem }),
+    )
+    return await lookForFixes({ ...wish, holds: [...wish.holds!, ...missing], holdsMissing: false }, context)
+  }
 }
 
 /** `lookLines` tells a person what has changed, and what may be missing. */
-export function lookLines({ changes, warnings }: Look): string[] {
-  return [...changes.map(changeLine), ...warnings.map(({ what, why }) => `${what}: ${why}`)]
+export function lookLines({ changes, warnings, held = [] }: Look): string[] {
+  const holds = held.map(({ source, from, why }) => `${source} is held at ${from}, because ${why}`)
+  return [...changes.map(changeLine), ...holds, ...warnings.map(({ what, why }) => `${what}: ${why}`)]
 }
 
 /** No machine is known to have the packages of Orlop's lock, so one that this mirror lacks is not a step down. */
@@ -131,8 +166,9 @@ function withoutLost(own: Contents, lock: Lock, lags: readonly Lag[]): Contents 
 async function resolve(
   { variant, extensions }: Use,
   { released, own }: { released: Lock | undefined; own: Lock },
+  holding: ReturnType<typeof holdingFor> | undefined,
   context: LookContext,
-): Promise<{ lock: Lock; lags: Lag[] }> {
+): Promise<HeldLock & { lags: Lag[] }> {
   const { root } = context
   const base = await relockContext(root, context)
   const groups = Object.entries(base.request.groups).filter(([name]) => NEEDED_GROUPS.includes(name))
@@ -149,6 +185,7 @@ async function resolve(
   }
   const request = { ...base.request, suites, groups: Object.fromEntries(groups) }
   const lags: Lag[] = []
+  let held: Omit<HeldLock, 'lock'> = { holds: [], offered: new Map() }
   const relock: RelockContext = {
     ...base,
     request,
@@ -159,76 +196,18 @@ async function resolve(
       released?.packages.some(({ sha256 }) => sha256 === item.sha256) || (await base.canFetch!(item, suites)),
     onLag: lag => lags.push(lag),
   }
-  return { lock: await lockVariants(relock, variant ? [variant] : []), lags }
+  if (holding !== undefined)
+    relock.settle = async (...words) => {
+      const { lock, ...rest } = await holding(...words)
+      held = rest
+      return lock
+    }
+  const lock = await lockVariants(relock, variant ? [variant] : [])
+  return { ...held, lock, lags }
 }
 
 function compare(baseline: Contents, contents: Contents, hint: string): SourceChange[] {
   if (compareNodeVersions(contents.node, baseline.node) < 0)
     throw new UserError(`Node would go down from ${baseline.node} to ${contents.node}`, hint)
   return changesBetween(baseline, contents, hint)
-}
-
-async function describe(
-  baseline: Contents,
-  contents: Contents,
-  { root, cache, progress, signal }: LookContext,
-): Promise<Omit<Look, 'warnings'>> {
-  const sources = compare(baseline, contents, OLD_MIRROR)
-  const packages = sources.flatMap(one => (one.from === '' ? [] : one.packages))
-  let unpacked: PackageContents[] = []
-  if (packages.length > 0) {
-    const context = { cache, progress, signal, mirrors: supplyOf(root, { progress, signal })(contents.lock) }
-    // A mirror that is half synchronised fails here, before the build has begun.
-    const debs = await fetchPackages(contents.lock.packages, context).catch((error: unknown) => {
-      if (!(error instanceof SupersededError)) throw error
-      // Only a package that stays from an optional suite has a date of its own. No index lists it.
-      if (error.packages.every(({ date }) => date !== undefined))
-        throw new UserError(
-          `${error.message}, and machines must not get an older version`,
-          `use a mirror that has ${error.packages[0]!.suite}, or allow the snapshot service`,
-        )
-      throw new UserError(
-        `the mirror lists ${listPackages(error.packages)}, and lacks the files`,
-        HALF_MIRROR,
-      )
-    })
-    const xz = (await openToolsFor(contents.lock, { root, cache, progress, signal })).command(
-      'xz',
-      XZ_ARGUMENTS,
-    )
-    unpacked = await unpackPackages(packages, debs, { ...context, xz, title: 'the changed packages' })
-  }
-  const changes = sources.map(({ source, from, to, packages }) => {
-    const own = unpacked.filter(one => packages.some(({ name }) => name === one.package.name))
-    const entries = entriesSince(changelogIn(own), { from, to }, baseline.lock.date)
-    const cves = cvesIn(entries)
-    const rest = isKernel(source) ? { source: 'linux', cves: [], entries: [] } : { source, cves, entries }
-    return { ...rest, from, to, cveCount: cves.length }
-  })
-  if (contents.node !== baseline.node)
-    changes.push({
-      source: 'node',
-      from: baseline.node,
-      to: contents.node,
-      cves: [],
-      cveCount: 0,
-      entries: [],
-    })
-  return { contents, changes: changes.map(({ entries: _, ...change }) => change), notes: notesOf(changes) }
-}
-
-/** The packages of one source share a changelog, and only a native one lacks "Debian" in its name. */
-function changelogIn(packages: readonly PackageContents[]): Entry[] {
-  const files = packages.flatMap(({ entries }) =>
-    entries.flatMap(entry => (entry.type === 'file' && CHANGELOG.test(entry.path) ? entry : [])),
-  )
-  const file = files.find(({ path }) => path.includes('.Debian')) ?? files[0]
-  if (file === undefined) return []
-  const packed = readContent(file.content)
-  try {
-    return parseChangelog(gunzipSync(packed, { maxOutputLength: CHANGELOG_BYTES_MAX }).toString())
-  } catch {
-    // A fix must not wait for its notes, which still name its version.
-    return []
-  }
 }

@@ -3,10 +3,9 @@
 import { isObject } from '../object.ts'
 import { printable } from '../printable.ts'
 import { VERSION } from '../update-conf/keys.ts'
-import { CVES_MAX, FIXES_MAX, type Fix, type Report, type Step, WHY_LENGTH_MAX } from './report.ts'
+import { CVES_MAX, FIXES_MAX, type Fix, type Held, type Report, type Step, WARNINGS_MAX, WHY_LENGTH_MAX } from './report.ts'
 
 const STEPS: readonly Step[] = ['sign', 'look', 'build', 'rehearse', 'offer']
-const WARNINGS_MAX = 20
 /** It bounds the names of machines, packages and CVEs, versions, and the keys of warnings. */
 const NAME_LENGTH_MAX = 100
 /** A `Date` holds no later time. */
@@ -29,7 +28,7 @@ export function decodeReport(text: string | undefined): Report | undefined {
 }
 
 function reportOf(value: unknown): Report {
-  const { format, builder, ranAt, hasRun, running, failure, warnings, release, fixes, patienceMs, memory } =
+  const { format, builder, ranAt, hasRun, running, failure, warnings, release, fixes, held, patienceMs, memory } =
     fieldsOf(value)
   if (format !== 1 || (hasRun !== undefined && hasRun !== true)) throw new Damage()
   return {
@@ -42,6 +41,7 @@ function reportOf(value: unknown): Report {
     warnings: listOf(warnings, WARNINGS_MAX).map(warningOf),
     ...(release !== undefined && { release: releaseOf(release) }),
     fixes: listOf(fixes, FIXES_MAX).map(fixOf),
+    ...(held !== undefined && { held: listOf(held, FIXES_MAX).map(heldOf) }),
     patienceMs: numberOf(patienceMs),
     ...(memory !== undefined && { memory: memoryOf(memory) }),
   }
@@ -84,6 +84,18 @@ function fixOf(value: unknown): Fix {
     cveCount: numberOf(cveCount),
     since: numberOf(since),
     ...(release !== undefined && { release: versionOf(release) }),
+  }
+}
+
+function heldOf(value: unknown): Held {
+  const { source, from, to, cause, why, since } = fieldsOf(value)
+  return {
+    source: nameOf(source),
+    from: nameOf(from),
+    to: nameOf(to),
+    cause: nameOf(cause),
+    why: lineOf(why),
+    since: numberOf(since),
   }
 }
 

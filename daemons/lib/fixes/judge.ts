@@ -13,6 +13,8 @@ const AHEAD_MS_MAX = 24 * HOUR_MS
 const CVES_SHOWN_MAX = 2
 const SOURCES_SHOWN_MAX = 3
 const FIX_LINES_MAX = 10
+/** The keys of the warnings with which the builder still sees every fix. */
+const HIDES_NO_FIX = /^(build-|held-|hold-|lost-releases$|end-of-)/
 
 export interface FixesTrouble {
   level: 'bad' | 'warn'
@@ -33,9 +35,11 @@ export function waitingFixes({ fixes }: Report, versions: readonly string[]): Fi
     .sort((a, b) => a.since - b.since)
 }
 
-/** `overdueFixes` returns those that have waited for longer than the report's patience. */
+/** `overdueFixes` returns those that have waited for longer than the report's patience. A hold has a warning of its own. */
 export function overdueFixes(report: Report, versions: readonly string[], now: number): Fix[] {
-  return waitingFixes(report, versions).filter(({ since }) => isOlder(since, report.patienceMs, now))
+  return waitingFixes(report, versions).filter(
+    fix => !isHeld(report, fix) && isOlder(fix.since, report.patienceMs, now),
+  )
 }
 
 /** `describeFix` returns such as `openssl 3.5.9-1 → 3.5.10-1, names CVE-2026-1, CVE-2026-2 and 3 more`. */
@@ -85,10 +89,17 @@ export function fixesLines(
     const rehearsal = unrehearsed === undefined ? 'rehearsed' : `not rehearsed: ${unrehearsed}`
     lines.push(`Release ${version} was made at ${time(madeAt)}, and was ${rehearsal}`)
   }
-  if (waiting.length === 0) return [...lines, 'No fix waits']
+  lines.push(...heldLines(report, now, fixesMax))
+  if (waiting.length === 0)
+    return [
+      ...lines,
+      mayLackFixes(report, now) ? 'Fixes may wait that the builder has not seen' : 'No fix waits',
+    ]
   lines.push(waiting.length === 1 ? '1 fix waits:' : `${waiting.length} fixes wait:`)
   for (const fix of waiting.slice(0, fixesMax))
-    lines.push(`  ${describeFix(fix)} (since ${time(fix.since)}; ${delayOf(fix, versions)})`)
+    lines.push(
+      `  ${describeFix(fix)} (since ${time(fix.since)}; ${isHeld(report, fix) ? 'it is held' : delayOf(fix, versions)})`,
+    )
   if (waiting.length > fixesMax) lines.push(`  and ${waiting.length - fixesMax} more`)
   return lines
 }
@@ -101,6 +112,27 @@ export function warningsOf(report: Report, now: number): Report['warnings'] {
 /** `isAhead` tells whether the last run is of the future, so that a clock is wrong. */
 export function isAhead({ ranAt }: Report, now: number): boolean {
   return ranAt - now > AHEAD_MS_MAX
+}
+
+function isHeld({ held = [] }: Report, { source, release }: Fix): boolean {
+  return release === undefined && held.some(one => one.source === source)
+}
+
+/** `heldLines` says what is held, since when and why. */
+export function heldLines({ held = [] }: Report, now: number, linesMax = FIX_LINES_MAX): string[] {
+  const lines = held.map(
+    ({ source, from, why, since }) =>
+      `${source} is held at ${from} since ${timeText(since, now)}, because ${why}`,
+  )
+  const more = lines.length - linesMax
+  return more > 0
+    ? [...lines.slice(0, linesMax), `${more} more are held; see \`orlop cluster status --json\``]
+    : lines
+}
+
+/** `mayLackFixes` tells whether the report's list of fixes may be incomplete. A warning of an unknown kind may say so. */
+function mayLackFixes(report: Report, now: number): boolean {
+  return stopOf(report, now) !== undefined || report.warnings.some(({ key }) => !HIDES_NO_FIX.test(key))
 }
 
 /** `stopOf` returns the trouble of the builder itself. */
@@ -138,7 +170,7 @@ function isOlder(since: number, ageMs: number, now: number): boolean {
 }
 
 /** `listed` returns `a`, `a and b`, or `a, b and 3 more` for the first names of a longer list. */
-function listed(names: readonly string[], count: number): string {
+export function listed(names: readonly string[], count: number): string {
   const all = count > names.length ? [...names, `${count - names.length} more`] : names
   return all.length === 1 ? all[0]! : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`
 }

@@ -2,7 +2,8 @@
 
 /** The report is in etcd, so that the other machines notice a builder that has died, and a new one knows the past. */
 export const REPORT_KEY = '/_orlop/updates/report'
-/** These three keep a report below etcd's limit for a value. */
+/** These keep a report below etcd's limit for a value. A reader takes a report with longer lists for damaged. */
+export const WARNINGS_MAX = 20
 export const FIXES_MAX = 200
 export const CVES_MAX = 8
 export const WHY_LENGTH_MAX = 400
@@ -21,6 +22,25 @@ export interface Fix {
   since: number
   /** The first release that has it. Absent until one is offered. */
   release?: string
+}
+
+/**
+ * `HoldCause` says why a source is held: `hold:` of cluster.yml names it; the mirror has withdrawn it, lacks its files, or
+ * lacks what it needs; it has failed the build or the rehearsal; its roll-out has halted; or a person has taken it back.
+ */
+export type HoldCause = 'owner' | 'withdrawn' | 'files' | 'dependencies' | 'build' | 'rehearsal' | 'rollout' | 'back'
+
+/** `Held` is a source, or Node, that stays at the version of the last good release. */
+export interface Held {
+  source: string
+  /** The version that stays, and the mirror's. That is `''` if it has none. */
+  from: string
+  to: string
+  /** A `HoldCause`, or one of a newer release. */
+  cause: string
+  /** It follows "because". */
+  why: string
+  since: number
 }
 
 export type Step = 'sign' | 'look' | 'build' | 'rehearse' | 'offer'
@@ -43,6 +63,8 @@ export interface Report {
   release?: { version: string; madeAt: number; unrehearsed?: string }
   /** The fixes that some machine lacked at the last run, and those of the newest release. */
   fixes: Fix[]
+  /** Absent if nothing is held. The fixes among them are in `fixes` too, where an older release sees that they wait. */
+  held?: Held[]
   /** A fix that is known for longer than this, and that a machine still lacks, needs a person. */
   patienceMs: number
   /** Only the builder reads it. */

@@ -41,6 +41,7 @@ export class Builder {
   fleet: Fleet = { running: [], rollout: undefined }
   report: Report | undefined
   verdict: Rehearsal = { kind: 'passed' }
+  judge = async (_: Cast): Promise<Rehearsal> => this.verdict
   /** Its last rehearsal. */
   cast: Cast | undefined
   /** The calls of the last run. */
@@ -77,7 +78,7 @@ export class Builder {
       builder: this.debian.builder,
       rehearse: async cast => {
         this.cast = cast
-        return this.verdict
+        return await this.judge(cast)
       },
       fleet: async () => structuredClone(this.fleet),
       rollOut: async version => {

@@ -1,4 +1,4 @@
-// Fixes reach three machines while nobody is logged in. Their builder is too small to rehearse.
+// A fix reaches three machines past a broken package, while nobody is logged in. Their builder is too small to rehearse.
 
 import t from 'tap'
 import { inOrder } from '../servers/lib/steps.ts'
@@ -16,26 +16,25 @@ await t.test('on three servers', { timeout: 0 }, async t => {
   )
   const all = command => Promise.all([0, 1, 2].map(index => on(index, command)))
   const before = await all(SYSTEM)
-  let release = ''
+  let [release, broken] = ['', '']
 
   await inOrder(t, {
-    async 'a package that breaks the boot stops at the first machine'(t) {
+    async 'a real fix and a package that breaks the boot come in one night, and stop at the first machine'(
+      t,
+    ) {
       const boots = await all(BOOT_ID)
-      await debian.upload('broken')
+      debian.held.clear()
+      broken = await debian.upload('broken')
       schedule.allowNight()
       await halted(0)
       t.match(await ann.type(['status']), {
         status: 1,
-        text: /1 fix waits:\n +dbus-broker .*CVE-2099-0001.*is halted/s,
+        text: /2 fixes wait:\n +openssl .*\n +dbus-broker .*CVE-2099-0001.*is halted/s,
       })
       t.strictSame(await all(SYSTEM), before)
       t.equal((await all(BOOT_ID)).filter(id => !boots.includes(id)).length, 1, 'one machine has restarted')
     },
-    async 'the mirror gains a real fix and a good package, and all machines come to run them, under requests'(
-      t,
-    ) {
-      debian.held.clear()
-      const good = await debian.upload('good')
+    async 'the next night holds the broken one, and all machines come to run the fix, under requests'(t) {
       await using front = await balancer()
       const reads = new Traffic(front, { url: URL, eachMs: 5_000 })
       schedule.allowNight()
@@ -45,13 +44,14 @@ await t.test('on three servers', { timeout: 0 }, async t => {
       const asked = await reads.end()
       release = /All 3 machines run ([\d.]+\d)/.exec(message)[1]
       t.match(message, `openssl ${before[0].split(' ')[1]} → ${debian.fixed('libssl3t64')}, names CVE-`)
-      t.match(message, `→ ${good}, names CVE-2099-0002`)
+      t.notMatch(message, `→ ${broken}`)
+      t.match(await told(/dbus-broker is held, and other fixes go on/), 'has failed on a machine')
       t.strictSame(await all(SYSTEM), Array(3).fill(`${release} ${debian.fixed('libssl3t64')}`))
       t.strictSame(failuresOf(asked), [], summaryOf(asked))
       t.equal(front.mostDown, 1, 'one machine at a time is out of service')
       t.comment((await messages()).join('\n--\n'))
     },
-    async 'the next run makes no release'(t) {
+    async 'the next run makes no release, and knows the culprit'(t) {
       const since = Date.now()
       schedule.allowNight()
       const report = await reported('the next run', 1, ({ ranAt }) => ranAt > since)
@@ -60,7 +60,18 @@ await t.test('on three servers', { timeout: 0 }, async t => {
         await on(0, 'sudo journalctl -b -u orlop-builder'),
         'Nothing has changed, so there is no release.',
       )
-      t.match(await ann.said('status'), 'No fix waits')
+      const { text } = await ann.type(['status'])
+      t.comment(text)
+      t.match(
+        text,
+        /dbus-broker is held at \S+ since .*, because \S+test1 has failed on a machine: release \S+ was halted/,
+      )
+      t.match(text, /1 fix waits:\n +dbus-broker .*CVE-2099-0001.*it is held/)
+      t.equal(
+        (await messages()).filter(one => one.includes('dbus-broker is held, and')).length,
+        1,
+        'one alert',
+      )
     },
   })
 })

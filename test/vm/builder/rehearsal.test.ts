@@ -121,42 +121,63 @@ await t.test('on this host', { timeout: 0 }, async t => {
       await refused(t, /lists libssl3t64 .*half synchronised/)
       debian.lacks = undefined
     },
-    async 'a version that goes down'(t) {
-      debian.held.add('glibc')
+    async 'an upload that is withdrawn stays'(t) {
+      debian.held.add('glibc').add('openssl')
       await debian.publish()
-      await refused(t, /libc\S+ would go down from/)
-      debian.held.delete('glibc')
+      const { status, offered, report } = await night()
+      t.strictSame([status, offered], [0, [first]])
+      t.match(report.held, [{ source: 'glibc', cause: 'withdrawn' }])
+      t.match(report.warnings, [{ what: 'glibc is held, and other fixes go on' }])
+      debian.held.clear()
     },
-    async 'a package that breaks the boot stops at the rehearsal, and is not tried again'(t) {
-      await debian.upload('broken')
-      const why =
-        /the rehearsal has stopped the new release: it does not start: .*dbus.*changes dbus-broker, openssl/
-      const { report } = await refused(t, why, 2)
-      t.strictSame(report.fixes.map(({ source, release }) => [source, release]).sort(), [
-        ['dbus-broker', undefined],
-        ['openssl', undefined],
+    async "a package that breaks the boot is found by rehearsals, and openssl's fix goes out with the old one"(
+      t,
+    ) {
+      const broken = await debian.upload('broken')
+      // Only the cache has the good version, as when Debian has superseded it.
+      debian.lacks = `/main/d/dbus-broker/dbus-broker_${broken.replace(/\+test.*/, '_')}`
+      const { status, offered, target, report } = await night()
+      t.strictSame([status, offered, report.release.unrehearsed], [0, [first, target], undefined])
+      t.match(report.held, [
+        {
+          source: 'dbus-broker',
+          to: broken,
+          why: /test1 has failed the rehearsal: it does not start: .*dbus/,
+        },
       ])
-      t.notMatch((await refused(t, why, 2)).text, /Building/)
+      t.strictSame(
+        report.fixes
+          .map(({ source, release, cves }) => [source, release, cves.includes('CVE-2099-0001')])
+          .sort(),
+        [
+          ['dbus-broker', undefined, true],
+          ['openssl', target, false],
+        ],
+      )
+      const { notes } = (await api('releases?group=stable')).releases[0]
+      t.match(notes, new RegExp(`^openssl \\S+ → ${debian.fixed('libssl3t64')}, names CVE-`, 'm'))
+      t.notMatch((await night()).text, /Building/, 'it is not tried again')
+      debian.lacks = undefined
     },
     async 'a run that is killed between release and offer leaves nothing, and the next good package goes through'(
       t,
     ) {
+      const before = await releases.offered()
       const version = await debian.upload('good')
       const stopped = await night(/^Choosing kernel modules/, 'SIGTERM')
       t.strictSame([stopped.status, stopped.report.running], [2, undefined], 'a planned stop is not a cut')
       t.notMatch(stopped.trouble, /SIGTERM|abort/)
       const killed = await night(/^Copying release/)
-      t.strictSame([killed.status, killed.offered, killed.report.running.step], [null, [first], 'rehearse'])
+      t.strictSame([killed.status, killed.offered, killed.report.running.step], [null, before, 'rehearse'])
       const { status, trouble, offered, target, report } = await night()
       t.strictSame(
         [status, trouble, offered, await releases.versions()],
-        [0, undefined, [first, target], offered],
+        [0, undefined, [...before, target], offered],
       )
-      t.strictSame(report.release.unrehearsed, undefined)
+      t.strictSame([report.release.unrehearsed, report.held], [undefined, undefined])
       const { notes } = (await api('releases?group=stable')).releases[0]
       t.comment(notes)
       t.match(notes, `→ ${version}, names CVE-2099-0002\n`)
-      t.match(notes, new RegExp(`^openssl \\S+ → ${debian.fixed('libssl3t64')}, names CVE-`, 'm'))
     },
     async 'the next run makes no release, and refuses a mirror that has gone back'(t) {
       const before = await releases.offered()

@@ -5,7 +5,7 @@ import { namesIn, readIfThere } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
 import { DOWNLOADS } from '../../../cache/evict.ts'
 import { Cache, defaultCacheFolder } from '../../../cache/host/cache.ts'
-import { pruneCache } from '../../../cache/host/prune.ts'
+import { type PruneRequest, pruneCache } from '../../../cache/host/prune.ts'
 
 /** One build leaves 1.8 GB, and the next one uses most of it again. */
 const CACHE_BYTES_MAX = 2.5e9
@@ -13,11 +13,14 @@ const CACHE_BYTES_MAX = 2.5e9
 const UNSYNCED_FILE = 'unsynced'
 const SYNC_MS_MAX = 600_000
 
+/** `Kept` says which downloads a prune leaves alone. */
+export type Kept = Pick<PruneRequest, 'keepsDownloads' | 'keptDownloads'>
+
 /**
  * `withCache` keeps the builder's cache bounded and sound. The cache syncs its downloads but not the files in its folders,
  * so after a power cut an entry may have its name and not its content, and would go into a release unseen.
  */
-export async function withCache<T>(use: (cache: Cache) => Promise<T>): Promise<T> {
+export async function withCache<T>(use: (cache: Cache) => Promise<T>, kept?: () => Promise<Kept>): Promise<T> {
   const root = defaultCacheFolder()
   const mark = join(root, UNSYNCED_FILE)
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
@@ -32,7 +35,7 @@ export async function withCache<T>(use: (cache: Cache) => Promise<T>): Promise<T
   try {
     return await use(cache)
   } finally {
-    await pruneCache(cache, { bytesMax: CACHE_BYTES_MAX, holders: [] })
+    await pruneCache(cache, { bytesMax: CACHE_BYTES_MAX, holders: [], ...(await kept?.()) })
     await runTool('sync', ['--file-system', root], { timeoutMs: SYNC_MS_MAX })
     await rm(mark, { force: true })
   }

@@ -11,6 +11,7 @@ import { changesFolder } from '../../../release/changes.ts'
 import { Passphrases } from '../../../release/host/passphrase.ts'
 import { DAY_MS } from '../../../release/time.ts'
 import { Releases } from '../../host/releases.ts'
+import { firstReport } from '../../order.ts'
 
 const BEGIN = Date.UTC(2026, 0, 1)
 const release = number => `2026.101.${number}`
@@ -96,11 +97,11 @@ t.test(
   'a release that fails its rehearsal is deleted, and only a change or a person has it tried again',
   async t => {
     const one = builder({ verdict: { kind: 'failed', why: 'it does not start' } })
-    t.strictSame([await one.night(), await one.state()], ['failed', UNCHANGED])
+    t.strictSame([await one.night(), await one.state()], ['good', UNCHANGED])
     t.notOk(existsSync(join(one.path, 'install', NEXT)))
     one.verdict = { kind: 'passed' }
-    t.strictSame([await one.night(), one.steps.includes('make')], ['failed', false])
-    t.match(one.report.failure.why, 'it does not start. It changes linux')
+    t.strictSame([await one.night(), one.steps.includes('make')], ['good', false])
+    t.match(one.report.held, [{ source: 'linux', why: '3 has failed the rehearsal: it does not start' }])
     one.order.stamp = 'second'
     t.strictSame([await one.night(), await one.state()], ['good', RELEASED])
   },
@@ -112,7 +113,7 @@ t.test('--no-rehearsal counts for one release, and the report says so', async t 
   await one.night()
   t.strictSame([await one.state(), one.report.release.unrehearsed], [RELEASED, 'a person has said so'])
   one.debian.upload('sudo', 0, false)
-  t.strictSame([await one.night(), one.targets], ['failed', [NEXT]])
+  t.strictSame([await one.night(), one.targets], ['good', [NEXT]])
   const small = builder({ verdict: { kind: 'skipped', why: 'no memory' } })
   await small.night()
   t.equal(small.report.release.unrehearsed, 'no memory')
@@ -132,6 +133,7 @@ t.test(
   'a release that was rolled back is not rolled out again, and the next one follows what the machines run',
   async t => {
     const one = builder()
+    one.report = firstReport(one.order, BEGIN, true)
     await one.night()
     for (const rollout of [
       { version: release(3), state: 'done', isBack: true },

@@ -1,20 +1,19 @@
 // One nightly run: docs/builder.md, "A night". Each step may be cut off, and the next run goes on from what it finds.
 
 import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
-import type { Report, Step } from '#lib/fixes/report.ts'
-import { inputsOf } from '../../../refresh/compare.ts'
-import { type Look, lookLines } from '../../../refresh/host/look.ts'
+import { type Report, type Step, WARNINGS_MAX } from '#lib/fixes/report.ts'
+import { type Contents, inputsOf } from '../../../refresh/compare.ts'
+import { type Look, type LookWish, lookLines } from '../../../refresh/host/look.ts'
 import type { Cast, Rehearsal } from '../../../refresh/host/rehearse.ts'
 import { isStale } from '../../../refresh/warnings.ts'
 import { isFuture } from '../../../release/clock.ts'
 import { timeText } from '../../../release/time.ts'
 import { FAILURE } from '../../builder/job.ts'
 import { gigabytes } from '../../disks.ts'
-import type { Builder } from '../../host/builders.ts'
-import type { Releases } from '../../host/releases.ts'
-import { firstReport, memoryOfOrlop, type Order } from '../../order.ts'
+import { BuildError, type Builder } from '../../host/builders.ts'
+import type { MakeWish, Releases } from '../../host/releases.ts'
+import { firstReport, memoryOfOrlop, type Order, recipeOf } from '../../order.ts'
 import {
-  baselineOf,
   bounded,
   doubtsClock,
   type Fleet,
@@ -28,6 +27,8 @@ import {
   withFailure,
   withWarnings,
 } from '../decide.ts'
+import { warningsOnUnknown, whyLostHold, withHeld } from '../held.ts'
+import { type Failed, Holds } from './holds.ts'
 
 /** `Works` is all that a run uses. */
 export interface Works {
@@ -48,6 +49,18 @@ export interface Works {
 /** `again` asks for another try within the hour. A build or a rehearsal that has failed waits for the next night. */
 export type Outcome = 'good' | 'again' | 'failed'
 
+/** `Scene` is what a run has found at its start. The lists of releases are read again after each release. */
+interface Scene {
+  fleet: Fleet
+  offered: string[]
+  here: string[]
+  loss: Report['warnings']
+}
+
+/** One bad source among 100 takes ten rounds. A search that needs more goes on in the next night. */
+const ROUNDS_MAX = 16
+/** A mirror that lacks a file for longer is not just being synchronised, and the other fixes stop waiting for it. */
+const SYNC_MS_MAX = 6 * 3_600_000
 /** A build with an empty cache takes 3.5 GB. With less, it would fill the disk of etcd and the apps. */
 const BUILD_BYTES_MIN = 4e9
 /** A look that finds a fix downloads all packages and unpacks the tools, which takes half of this. */
@@ -102,13 +115,17 @@ class Night {
   readonly #works: Works
   #report: Report
   readonly #memory: Memory
+  readonly #holds: Holds
   #step: Step = 'sign'
+  /** A release of this run has passed. */
+  #hasPassed = false
 
   constructor(order: Order, works: Works, report: Report) {
     this.#order = order
     this.#works = works
     this.#report = { ...report, builder: order.name, patienceMs: order.patienceMs }
     this.#memory = { ...report.memory }
+    this.#holds = new Holds(order, this.#memory, report.fixes, works.note)
   }
 
   /** A run that is cut off each time, as by a lack of memory, never reaches its own report. */
@@ -120,7 +137,7 @@ class Night {
   }
 
   async run(doubtsClock: boolean): Promise<void> {
-    const { releases, rollOut, note } = this.#works
+    const { releases, note } = this.#works
     const [offered, here] = [await releases.offered(), await releases.versions()]
     const loss = lossOf(this.#order.name, offered, here)
     for (const { what } of loss) note(`${what}.`)
@@ -129,39 +146,18 @@ class Night {
     await this.#needRoom(LOOK_BYTES_MIN)
     await this.#enter('look')
     const fleet = await this.#works.fleet()
-    const baseline = baselineOf(here, fleet)
-    const look = await this.#look(baseline, doubtsClock)
-    for (const line of lookLines(look)) note(line)
-    const fixes = nextFixes(this.#report, look.changes, {
-      baseline,
-      running: fleet.running,
-      nowMs: Date.now(),
-    })
-    this.#report = withWarnings({ ...this.#report, fixes, warnings: [] }, [...loss, ...look.warnings])
-    this.#memory.seenAt = String(
-      isStale(look.contents, Date.now()) ? look.contents.lock.date * 1000 : Date.now(),
-    )
-    const spent = spentOf(here, fleet)
-    if (spent.length > 0 || offered.some(one => !here.includes(one))) await releases.offer(spent)
-    await releases.forgetChanges()
-    const downgrade = whyDowngrade(this.#report, { orlop: this.#order.orlop, node: look.contents.node }, here)
-    if (downgrade !== undefined) throw new UserError(downgrade)
-
-    const last = await releases.contentsOf((await releases.offered()).at(-1))
-    const isSame = last !== undefined && inputsOf(last) === inputsOf(look.contents)
-    if (isSame && loss.length === 0 && this.#memory.stamp === this.#order.stamp)
-      note('Nothing has changed, so there is no release.')
-    else await this.#release(look, baseline, fleet)
-
-    await this.#enter('offer')
-    // A person may have paused the roll-out during the build.
-    const now = await this.#works.fleet()
-    const target = targetOf(this.#memory, await releases.offered(), now)
-    if (target !== undefined) {
-      await rollOut(target)
-      note(`The roll-out of ${target} has begun.`)
+    await this.#holds.learn(fleet, here, releases)
+    const { pending } = this.#memory
+    try {
+      await this.#tryReleases({ fleet, offered, here, loss }, doubtsClock)
+    } catch (error) {
+      // The fixes that have passed tonight need not wait for the search that has broken off.
+      const hasPassed = this.#hasPassed && this.#memory.pending !== pending
+      if (hasPassed && !this.#works.signal.aborted) await this.#rollOut()
+      throw error
     }
-    if (now.rollout?.state !== 'paused') delete this.#memory.pending
+    await this.#enter('offer')
+    await this.#rollOut()
   }
 
   /** A run that was stopped on purpose gives no alert. It has not ended either, so one that always is, is noticed. */
@@ -182,9 +178,88 @@ class Night {
     return this.#step === 'build' || this.#step === 'rehearse' ? 'failed' : 'again'
   }
 
-  async #look(baseline: string | undefined, doubtsClock: boolean): Promise<Look> {
+  /** Makes a release. If it fails, makes others without some of its uploads, until all that is good is offered. */
+  async #tryReleases(scene: Scene, doubtsClock: boolean): Promise<void> {
+    const { releases, note } = this.#works
+    for (let round = 0; ; round++) {
+      const baseline = this.#holds.baselineOf(scene.here, scene.fleet)
+      const before = await releases.contentsOf(baseline)
+      const look = await this.#look(before, doubtsClock && round === 0)
+      await this.#record(look, baseline, scene)
+      const newest = (await releases.offered()).at(-1)
+      const known = [before, newest === baseline ? undefined : await releases.contentsOf(newest)]
+      const isSame = known.some(one => one !== undefined && inputsOf(one) === inputsOf(look.contents))
+      const isDue = (scene.loss.length > 0 && !this.#hasPassed) || this.#memory.stamp !== this.#order.stamp
+      const isLast = round === ROUNDS_MAX
+      if (!isLast && this.#holds.reconsiders(look)) continue
+      if (isSame && !isDue && round === 0) note('Nothing has changed, so there is no release.')
+      const failure = isLast || (isSame && !isDue) ? 'none' : await this.#release(look, baseline, scene.fleet)
+      if (failure === 'none' || !this.#holds.goesOn(look, before, failure)) {
+        this.#report = withHeld(this.#report, look.held ?? [], Date.now())
+        return
+      }
+      scene.offered = await releases.offered()
+      scene.here = await releases.versions()
+      await this.#enter('look')
+    }
+  }
+
+  /** Writes what a look has found into the report, and deletes the releases that are spent. */
+  async #record(
+    look: Look,
+    baseline: string | undefined,
+    { fleet, offered, here, loss }: Scene,
+  ): Promise<void> {
+    const { releases, note } = this.#works
+    const { held = [], contents } = look
+    for (const line of lookLines(look)) note(line)
+    const fixes = nextFixes(this.#report, [...look.changes, ...held.flatMap(({ fix }) => fix ?? [])], {
+      baseline,
+      running: fleet.running,
+      nowMs: Date.now(),
+    })
+    // These last until the end of the search or the next build, or an alert would close and open again.
+    const lasting = this.#report.warnings.filter(({ key }) => /^(held|build)-/.test(key))
+    const warnings = [...loss, ...look.warnings, ...warningsOnUnknown(this.#order.hold ?? [], contents)]
+    this.#report = withWarnings({ ...this.#report, fixes, warnings: lasting }, warnings)
+    this.#memory.seenAt = String(isStale(contents, Date.now()) ? contents.lock.date * 1000 : Date.now())
+    const spent = spentOf(here, fleet)
+    if (spent.length > 0 || offered.some(one => !here.includes(one))) await releases.offer(spent)
+    await releases.forgetChanges()
+    const refusal =
+      whyDowngrade(this.#report, { orlop: this.#order.orlop, node: contents.node }, here) ??
+      whyLostHold(this.#report, held, here)
+    if (refusal !== undefined) throw new UserError(refusal)
+    if (this.#memory.blocked === undefined) return
+    // Another try within the hour would change nothing.
+    this.#step = 'build'
+    throw new UserError(this.#memory.blocked)
+  }
+
+  async #rollOut(): Promise<void> {
+    const { releases, rollOut, note } = this.#works
+    // A person may have paused the roll-out during the build, or taken it back.
+    const fleet = await this.#works.fleet()
+    const offered = await releases.offered()
+    if (this.#holds.hasNewStop(fleet, offered)) return
+    const target = targetOf(this.#memory, offered, fleet)
+    if (target !== undefined && target !== this.#memory.stopped) {
+      await rollOut(target)
+      note(`The roll-out of ${target} has begun.`)
+    }
+    if (fleet.rollout?.state !== 'paused') delete this.#memory.pending
+  }
+
+  async #look(baseline: Contents | undefined, doubtsClock: boolean): Promise<Look> {
     const { releases, builder } = this.#works
-    const wish = { baseline: await releases.contentsOf(baseline), dateMin: Number(this.#memory.date ?? 0) }
+    const wish: LookWish = {
+      baseline,
+      dateMin: Number(this.#memory.date ?? 0),
+      holds: this.#holds.wishes,
+      holdsMissing:
+        Date.now() - (this.#report.failure?.since ?? Infinity) > SYNC_MS_MAX ||
+        (this.#report.held ?? []).some(({ cause }) => cause === 'files'),
+    }
     if (!doubtsClock) return await releases.look(builder, wish)
     const { created } = (await releases.channel())!
     const doubt = (why: string) =>
@@ -201,40 +276,52 @@ class Night {
     return look
   }
 
-  async #release(look: Look, baseline: string | undefined, { running }: Fleet): Promise<void> {
+  /** Returns how the release has failed, if a package may be to blame. */
+  async #release(look: Look, baseline: string | undefined, { running }: Fleet): Promise<Failed | undefined> {
     const { releases, builder, note } = this.#works
     const { stamp, isQuick } = this.#order
-    const inputs = `${inputsOf(look.contents)} ${stamp}`
     this.#step = 'build'
-    if (this.#memory.rejected === inputs)
+    if (this.#memory.rejected === this.#holds.inputsOf(look))
       throw new UserError(this.#memory.rejectedWhy ?? 'the rehearsal has failed')
     await this.#needRoom(BUILD_BYTES_MIN)
     await this.#enter('build')
     const offered = await releases.offered()
     const taken = [...running, ...(this.#report.release ? [this.#report.release.version] : [])]
+    let warnings: Report['warnings'] = []
+    const wish: MakeWish = { isQuick, packages: look, taken, onWarnings: found => (warnings = found) }
     try {
-      const version = await releases.make(builder, { isQuick, packages: look, taken })
+      const version = await releases.make(builder, { ...wish, isAnew: this.#holds.needsNewVersion })
       if (offered.includes(version)) note(`The system is still that of ${version}.`)
-      else await this.#offer(version, await this.#rehearse(version, baseline, look, inputs), look, running)
+      else {
+        const verdict = await this.#rehearse(version, baseline, look)
+        if (verdict.kind === 'failed') return { cause: 'rehearsal', detail: bounded(verdict.why) }
+        await this.#offer(
+          version,
+          verdict.kind === 'skipped' ? bounded(verdict.why) : undefined,
+          look,
+          running,
+        )
+      }
+    } catch (error) {
+      // A build that has filled the disk says nothing about its packages.
+      if (!(error instanceof BuildError) || (await this.#works.freeBytes()) < LOOK_BYTES_MIN) throw error
+      return { cause: 'build', detail: bounded(error.detail) }
     } finally {
       await releases.dropDraft()
     }
-    this.#memory.stamp = stamp
+    const others = this.#report.warnings.filter(({ key }) => !key.startsWith('build-'))
+    this.#report = withWarnings({ ...this.#report, warnings: warnings.slice(0, WARNINGS_MAX) }, others)
+    Object.assign(this.#memory, { stamp, recipe: recipeOf(this.#order) })
+    this.#hasPassed = true
+    return undefined
   }
 
-  /** Returns why the release was not rehearsed, or undefined if it has passed. */
-  async #rehearse(next: string, former: string | undefined, look: Look, inputs: string) {
-    if (this.#order.skipsRehearsal && this.#memory.stamp !== this.#order.stamp) return 'a person has said so'
-    if (former === undefined) return 'the builder has no former release'
+  async #rehearse(next: string, former: string | undefined, look: Look): Promise<Rehearsal> {
+    if (this.#order.skipsRehearsal && this.#memory.stamp !== this.#order.stamp)
+      return { kind: 'skipped', why: 'a person has said so' }
+    if (former === undefined) return { kind: 'skipped', why: 'the builder has no former release' }
     await this.#enter('rehearse')
-    const verdict = await this.#works.rehearse({ former, next, lock: look.contents.lock })
-    if (verdict.kind !== 'failed') return verdict.kind === 'skipped' ? bounded(verdict.why) : undefined
-    const sources = look.changes.map(({ source }) => source).join(', ')
-    const why = bounded(
-      `the rehearsal has stopped the new release: ${verdict.why}${sources && `. It changes ${sources}`}`,
-    )
-    Object.assign(this.#memory, { rejected: inputs, rejectedWhy: why })
-    throw new UserError(why)
+    return await this.#works.rehearse({ former, next, lock: look.contents.lock })
   }
 
   async #offer(
@@ -249,6 +336,7 @@ class Night {
     const { lock, node } = look.contents
     const floors = { date: String(lock.date), node, ...memoryOfOrlop(this.#order.orlop) }
     Object.assign(this.#memory, { pending: version, ...floors })
+    if (this.#holds.hasNewRecipe) this.#memory.recipeSince = version
     delete this.#memory.rejected
     delete this.#memory.rejectedWhy
     this.#report = { ...this.#report, fixes, release }

@@ -1,7 +1,7 @@
 // A nightly run on the builder uses its folders, the update server and etcd.
 
 import { readFile, statfs } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { decodeReport } from '#lib/fixes/codec.ts'
 import { REPORT_KEY } from '#lib/fixes/report.ts'
@@ -19,6 +19,7 @@ import { builderHere } from '../../host/builders.ts'
 import { CHANNEL, Releases } from '../../host/releases.ts'
 import type { Order } from '../../order.ts'
 import { jsonOf } from '../../script.ts'
+import type { Kept } from './cache.ts'
 import type { Works } from './night.ts'
 
 /** The builder has the lowest priority, and may wait for the processor between request and answer. */
@@ -35,17 +36,37 @@ interface Place {
   tokenFile: string
 }
 
-/** `worksFor` builds in the current folder, which has the cluster's files. */
-export function worksFor(order: Order, { cache, progress, signal, tokenFile }: Place): Works {
-  const folder = resolve()
+/**
+ * `keptFor` keeps the packages of the releases that are here. Mirrors drop a version once it is superseded, which is just
+ * when a hold needs it. If the releases cannot be read, all downloads stay.
+ */
+export async function keptFor(order: Order, progress: Progress): Promise<Kept> {
+  const releases = releasesOf(order, progress)
+  try {
+    const all = await Promise.all((await releases.versions()).map(version => releases.contentsOf(version)))
+    const packages = all.flatMap(contents => contents?.lock.packages ?? [])
+    return { keptDownloads: new Set(packages.map(({ sha256 }) => sha256)) }
+  } catch (error) {
+    progress.note(`All downloads stay in the cache: ${describeFailure(error) ?? error}`)
+    return { keepsDownloads: true }
+  }
+}
+
+function releasesOf(order: Order, progress: Progress): Releases {
   const plan = {
-    keys: join(folder, 'keys'),
+    keys: resolve('keys'),
     history: ['applied'],
     shown: (name: string) => name,
     settings: order,
   }
   const places = { keys: order.keys, path: order.releases }
-  const releases = new Releases(plan, new Passphrases(undefined, undefined), progress, places)
+  return new Releases(plan, new Passphrases(undefined, undefined), progress, places)
+}
+
+/** `worksFor` builds in the current folder, which has the cluster's files. */
+export function worksFor(order: Order, { cache, progress, signal, tokenFile }: Place): Works {
+  const folder = resolve()
+  const releases = releasesOf(order, progress)
   const server = async <T extends object>(path: string, body?: object): Promise<T> => {
     const authorization = (await readFile(tokenFile, 'utf8')).replace(/^Authorization: /, '').trim()
     const sent = body && { method: 'POST', body: JSON.stringify(body) }
@@ -83,7 +104,9 @@ export function worksFor(order: Order, { cache, progress, signal, tokenFile }: P
       const { bavail, bsize } = await statfs(cache.root)
       return bavail * bsize
     },
-    emptyCache: async () => void (await pruneCache(cache, { bytesMax: 0, holders: [] })),
+    async emptyCache() {
+      await pruneCache(cache, { bytesMax: 0, holders: [], ...(await keptFor(order, progress)) })
+    },
     note: line => progress.note(line),
   }
 }
