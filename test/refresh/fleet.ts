@@ -13,6 +13,7 @@ import { command } from '../../update-engine/server/rollout/command.ts'
 import { Fleet } from '../../update-engine/server/rollout/fleet.ts'
 import { DEFAULT_POLICY } from '../../update-engine/server/rollout/model.ts'
 import { readGroup, readMachine } from '../../update-engine/server/saved.ts'
+import { viewGroup } from '../../update-engine/server/views.ts'
 import { type Boot, MINUTE_MS, SimulatedMachine, type Site } from './machine.ts'
 
 // locksmithd reads its window in local time, and a cluster's machines have UTC.
@@ -75,7 +76,7 @@ export class SimulatedFleet {
   /** `known` is what the update server tells the builder. */
   get known(): Known {
     const running = [...this.#server.machines.values()].map(({ version }) => version)
-    return { rollout: this.#server.group(GROUP)!.rollout, running }
+    return { rollout: viewGroup(this.#server, this.#server.group(GROUP)!, this.now).rollout, running }
   }
 
   /** `offer` sets the releases of the channel. Without it, the channel has each release that was a target. */

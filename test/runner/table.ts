@@ -126,6 +126,13 @@ export const LISTED: readonly Listed[] = [
     seconds: 9,
     of: ['build/cluster', 'daemons/locksmith', 'update-engine'],
   },
+  {
+    path: 'test/refresh/bad-year.test.ts',
+    needs: 'processes',
+    tier: 'long',
+    seconds: 300,
+    of: ['build/cluster', 'build/refresh', 'update-engine/server'],
+  },
   { path: 'test/refresh/keys.test.ts', needs: 'processes', tier: 'quick', seconds: 2, of: ['build/cluster'] },
   {
     path: 'test/refresh/replaced.test.ts',

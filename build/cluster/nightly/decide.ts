@@ -180,7 +180,8 @@ export function nextFixes(
     const before = old?.to === change.from ? old : undefined
     const cves = [...change.cves, ...(before?.cves ?? [])].slice(0, CVES_MAX)
     const cveCount = change.cveCount + (before?.cveCount ?? 0)
-    return { ...change, from: before?.from ?? change.from, cves, cveCount, since }
+    const freed = old?.freedAt !== undefined && { freedAt: old.freedAt }
+    return { ...change, from: before?.from ?? change.from, cves, cveCount, since, ...freed }
   })
   const kept = report.fixes.filter(
     fix =>
@@ -195,12 +196,14 @@ export function nextFixes(
 export function releasedFixes(
   report: Report,
   changes: readonly Change[],
-  { release, running }: { release: string; running: readonly string[] },
+  { release, running, nowMs }: { release: string; running: readonly string[]; nowMs?: number },
 ): Fix[] {
   const waiting = running.length === 0 ? report.fixes : waitingFixes(report, running)
+  const freed = ({ source }: Fix) =>
+    nowMs !== undefined && report.held?.some(one => one.source === source) && { freedAt: nowMs }
   return report.fixes.flatMap(fix =>
     changes.some(({ source }) => source === fix.source)
-      ? { ...fix, release }
+      ? { ...fix, ...freed(fix), release }
       : waiting.includes(fix)
         ? fix
         : [],

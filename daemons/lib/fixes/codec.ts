@@ -3,7 +3,16 @@
 import { isObject } from '../object.ts'
 import { printable } from '../printable.ts'
 import { VERSION } from '../update-conf/keys.ts'
-import { CVES_MAX, FIXES_MAX, type Fix, type Held, type Report, type Step, WARNINGS_MAX, WHY_LENGTH_MAX } from './report.ts'
+import {
+  CVES_MAX,
+  FIXES_MAX,
+  type Fix,
+  type Held,
+  type Report,
+  type Step,
+  WARNINGS_MAX,
+  WHY_LENGTH_MAX,
+} from './report.ts'
 
 const STEPS: readonly Step[] = ['sign', 'look', 'build', 'rehearse', 'offer']
 /** It bounds the names of machines, packages and CVEs, versions, and the keys of warnings. */
@@ -28,8 +37,20 @@ export function decodeReport(text: string | undefined): Report | undefined {
 }
 
 function reportOf(value: unknown): Report {
-  const { format, builder, ranAt, hasRun, running, failure, warnings, release, fixes, held, patienceMs, memory } =
-    fieldsOf(value)
+  const {
+    format,
+    builder,
+    ranAt,
+    hasRun,
+    running,
+    failure,
+    warnings,
+    release,
+    fixes,
+    held,
+    patienceMs,
+    memory,
+  } = fieldsOf(value)
   if (format !== 1 || (hasRun !== undefined && hasRun !== true)) throw new Damage()
   return {
     format,
@@ -73,7 +94,7 @@ function releaseOf(value: unknown): NonNullable<Report['release']> {
 }
 
 function fixOf(value: unknown): Fix {
-  const { source, from, to, cves, cveCount, since, release } = fieldsOf(value)
+  const { source, from, to, cves, cveCount, since, freedAt, release } = fieldsOf(value)
   const named = listOf(cves, CVES_MAX).map(nameOf)
   if (!Number.isInteger(cveCount) || numberOf(cveCount) < named.length) throw new Damage()
   return {
@@ -83,6 +104,7 @@ function fixOf(value: unknown): Fix {
     cves: named,
     cveCount: numberOf(cveCount),
     since: numberOf(since),
+    ...(freedAt !== undefined && { freedAt: numberOf(freedAt) }),
     ...(release !== undefined && { release: versionOf(release) }),
   }
 }

@@ -38,7 +38,7 @@ export function waitingFixes({ fixes }: Report, versions: readonly string[]): Fi
 /** `overdueFixes` returns those that have waited for longer than the report's patience. A hold has a warning of its own. */
 export function overdueFixes(report: Report, versions: readonly string[], now: number): Fix[] {
   return waitingFixes(report, versions).filter(
-    fix => !isHeld(report, fix) && isOlder(fix.since, report.patienceMs, now),
+    fix => !isHeld(report, fix) && isOlder(fix.freedAt ?? fix.since, report.patienceMs, now),
   )
 }
 

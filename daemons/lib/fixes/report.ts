@@ -20,6 +20,8 @@ export interface Fix {
   cveCount: number
   /** When the builder first saw it, or would have if it had been able to look. */
   since: number
+  /** When a hold of its source ended. It is overdue only by its wait since then. */
+  freedAt?: number
   /** The first release that has it. Absent until one is offered. */
   release?: string
 }
@@ -28,7 +30,8 @@ export interface Fix {
  * `HoldCause` says why a source is held: `hold:` of cluster.yml names it; the mirror has withdrawn it, lacks its files, or
  * lacks what it needs; it has failed the build or the rehearsal; its roll-out has halted; or a person has taken it back.
  */
-export type HoldCause = 'owner' | 'withdrawn' | 'files' | 'dependencies' | 'build' | 'rehearsal' | 'rollout' | 'back'
+export type HoldCause =
+  'owner' | 'withdrawn' | 'files' | 'dependencies' | 'build' | 'rehearsal' | 'rollout' | 'back'
 
 /** `Held` is a source, or Node, that stays at the version of the last good release. */
 export interface Held {

@@ -331,7 +331,7 @@ class Night {
     running: string[],
   ): Promise<void> {
     // The report goes first. If the run ends here, the draft is dropped, and the next run makes a release again.
-    const fixes = releasedFixes(this.#report, look.changes, { release: version, running })
+    const fixes = releasedFixes(this.#report, look.changes, { release: version, running, nowMs: Date.now() })
     const release = { version, madeAt: Date.now(), ...(unrehearsed && { unrehearsed }) }
     const { lock, node } = look.contents
     const floors = { date: String(lock.date), node, ...memoryOfOrlop(this.#order.orlop) }
