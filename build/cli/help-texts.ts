@@ -46,7 +46,10 @@ export const ACTION_PAGES: Readonly<Record<string, Readonly<Record<string, Actio
     status: page('[--json]', 'list the machines, and say what needs a person'),
     ssh: page('NAME [COMMAND]...', 'open a shell or run a command on a machine'),
     apply: page('[--rotate]', 'give the machines your changes of the folder: logins, firewall, user-data'),
-    update: page('[--now | --back]', "roll out this computer's Orlop and the newest fixes, or roll back"),
+    update: page(
+      '[--now] [--back | --retry]',
+      "roll out this computer's Orlop and the newest fixes, or roll back",
+    ),
     create: page(
       '[NAME=]DESTINATION... [--deploy FILE [--route HOST=SERVICE]...]',
       'ERASE rented servers, and make a cluster of them',

@@ -20,6 +20,8 @@ export interface Order {
   extensions: string[]
   isQuick: boolean
   patienceMs: number
+  /** The sentence that says why the reboot window delays fixes, if it does. */
+  shortWindow?: string | undefined
   /** `hold` of cluster.yml. */
   hold?: string[] | undefined
   /** The URLs of the update server and of etcd. */

@@ -22,6 +22,7 @@ import {
 import { builderOf, decodeSettings, type Machine, SETTINGS_FILE, type Settings } from '../settings.ts'
 import { answering, ETCD, lastRecord, type Seen, type Surveyed, speakerOf } from '../survey.ts'
 import { updateUrl } from '../user-data.ts'
+import { shortWindowLine } from '../window.ts'
 import { pull, push } from './mirror.ts'
 import { orlopHere, recordOrlop, whyTooOld } from './orlop.ts'
 import { type Archives, packFolder } from './pack.ts'
@@ -198,7 +199,7 @@ async function compare(
   old: Order | undefined,
   work: string,
 ) {
-  const { id, architecture, variant, extensions, window, hold } = folder.settings
+  const { id, architecture, variant, extensions, window, hold, machines } = folder.settings
   const archives = await packFolder(work, folder.path)
   const root = await folder.rootVersion()
   if (root === 0 && (old?.root ?? 0) > 0)
@@ -215,6 +216,7 @@ async function compare(
     format: 1 as const,
     ...{ name: machine.name, id, architecture, variant, extensions, patienceMs: patienceOf(window) },
     ...{ server: updateUrl(machine), etcd: ETCD, keys: KEYS_PLACE, releases: RELEASES_PLACE },
+    shortWindow: shortWindowLine(window, machines.length),
     hold: hold?.length ? hold : undefined,
     root,
     files: archives['cluster.tar']!.hash,
@@ -232,7 +234,8 @@ async function chooseOrlop(
 ): Promise<{ orlop: Order['orlop']; program?: Archives }> {
   // An Orlop from before `rekey` would refuse a root document that the former one has not signed.
   const { chain, settings } = session.folder
-  if (old !== undefined && run === undefined && old.root >= chain && !ignoresHold(old, settings)) return { orlop: old.orlop }
+  if (old !== undefined && run === undefined && old.root >= chain && !ignoresHold(old, settings))
+    return { orlop: old.orlop }
   const own = await orlopHere(session)
   if (old !== undefined && isOlderOrlop(own, old.orlop)) {
     session.progress.note("The builder keeps its Orlop, which is newer than this computer's.")
@@ -241,7 +244,11 @@ async function chooseOrlop(
   refuse(whyTooOld(session, cluster), 'the builder was not changed')
   const program = await session.pack(work)
   const hashes = Object.values(program).map(({ hash }) => hash)
-  const orlop = { hash: createHash('sha256').update(hashes.join()).digest('hex'), ...own, knowsHold: true as const }
+  const orlop = {
+    hash: createHash('sha256').update(hashes.join()).digest('hex'),
+    ...own,
+    knowsHold: true as const,
+  }
   return orlop.hash === old?.orlop.hash ? { orlop } : { orlop, program }
 }
 

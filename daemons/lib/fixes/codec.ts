@@ -51,6 +51,7 @@ function reportOf(value: unknown): Report {
     patienceMs,
     memory,
   } = fieldsOf(value)
+  const { shortWindow } = fieldsOf(value)
   if (format !== 1 || (hasRun !== undefined && hasRun !== true)) throw new Damage()
   return {
     format,
@@ -64,6 +65,7 @@ function reportOf(value: unknown): Report {
     fixes: listOf(fixes, FIXES_MAX).map(fixOf),
     ...(held !== undefined && { held: listOf(held, FIXES_MAX).map(heldOf) }),
     patienceMs: numberOf(patienceMs),
+    ...(shortWindow !== undefined && { shortWindow: lineOf(shortWindow) }),
     ...(memory !== undefined && { memory: memoryOf(memory) }),
   }
 }

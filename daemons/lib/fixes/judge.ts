@@ -63,7 +63,10 @@ export function fixesTrouble(
   const sources = [...new Set(overdue.map(({ source }) => source))]
   const names = listed(sources.slice(0, SOURCES_SHOWN_MAX), sources.length)
   const subject = sources.length === 1 ? `the fix of ${names} has` : `the fixes of ${names} have`
-  const why = stop ? [stop.what, stop.why].filter(Boolean).join(': ') : delayOf(overdue[0]!, versions)
+  const delay = [delayOf(overdue[0]!, versions), overdue[0]!.release && report.shortWindow]
+    .filter(Boolean)
+    .join('. ')
+  const why = stop ? [stop.what, stop.why].filter(Boolean).join(': ') : delay
   return { level: 'bad', what: `${subject} waited since ${timeText(since, now)}`, why, since }
 }
 

@@ -70,6 +70,8 @@ export interface Report {
   held?: Held[]
   /** A fix that is known for longer than this, and that a machine still lacks, needs a person. */
   patienceMs: number
+  /** The sentence that says why the reboot window delays fixes, if it does. */
+  shortWindow?: string
   /** Only the builder reads it. */
   memory?: Record<string, string>
 }

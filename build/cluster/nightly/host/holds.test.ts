@@ -2,10 +2,12 @@
 
 import t from 'tap'
 import { UserError } from '#lib/errors.ts'
+import { decodeReport } from '#lib/fixes/codec.ts'
 import { fixesLines, fixesTrouble } from '#lib/fixes/judge.ts'
 import { Builder, openPlace } from '../../../../test/lib/servers/builder.ts'
 import { DAY_MS } from '../../../release/time.ts'
 import { firstReport } from '../../order.ts'
+import { shortWindowLine } from '../../window.ts'
 
 const BEGIN = Date.UTC(2026, 0, 1)
 let clock = BEGIN
@@ -92,7 +94,13 @@ t.test(
       [['sudo is held, and other fixes go on'], undefined],
     )
     upload('sudo')
+    const { running } = one.fleet
     await day()
+    t.equal(
+      fixesTrouble(one.report, running, clock),
+      undefined,
+      'the end of a hold does not make its fix overdue',
+    )
     t.strictSame([await state(), one.report.warnings], [['glibc 3, linux 3, openssl 3, sudo 4', ''], []])
   },
 )
@@ -249,5 +257,20 @@ t.test('a builder that has lost the newest release holds nothing at an older ver
   t.match(
     [one.targets.length, one.report.failure.why],
     [1, /^linux cannot be held, because release \S+ with its version is lost/],
+  )
+})
+
+t.test('the alert of an overdue fix names a window that is too short', async t => {
+  const { one, upload, day } = await open()
+  const { running } = one.fleet
+  one.order.shortWindow = shortWindowLine('Sun 03:00-03:15', 3)
+  upload('sudo')
+  await day()
+  await day()
+  await day()
+  one.report = decodeReport(JSON.stringify(one.report))
+  t.match(
+    fixesTrouble(one.report, running, clock).why,
+    /is not installed yet\. The reboot window Sun 03:00-03:15 is too short/,
   )
 })

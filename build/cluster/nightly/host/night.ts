@@ -123,7 +123,9 @@ class Night {
   constructor(order: Order, works: Works, report: Report) {
     this.#order = order
     this.#works = works
-    this.#report = { ...report, builder: order.name, patienceMs: order.patienceMs }
+    const { shortWindow: _, ...rest } = report
+    const { name: builder, patienceMs, shortWindow } = order
+    this.#report = { ...rest, builder, patienceMs, ...(shortWindow && { shortWindow }) }
     this.#memory = { ...report.memory }
     this.#holds = new Holds(order, this.#memory, report.fixes, works.note)
   }
