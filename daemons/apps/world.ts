@@ -1,3 +1,4 @@
+import type { ImageBody } from '#lib/apps/auto-update/shapes.ts'
 import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
 import type { FailoverBody } from '#lib/apps/failover/status.ts'
 import type { Seed, Transfer } from '#lib/apps/head.ts'
@@ -79,6 +80,15 @@ export interface Jobs {
   stopped(app: AppState): Promise<string[]>
   /** Returns a function that ends the subscription. */
   onChange(listener: () => void): () => void
+}
+
+/** `AutoUpdates` is what listings need to know about newer images. */
+export interface AutoUpdates {
+  /** Reads what the leader has found out about these apps. @throws UserError */
+  look(
+    apps: readonly AppState[],
+    view: FleetView,
+  ): Promise<{ imagesOf(app: AppState): ImageBody[]; reportedAt: number | undefined }>
 }
 
 /** `Publish` puts the value of a challenge into DNS, and returns when a CA can find it. @throws UserError */

@@ -44,6 +44,12 @@ export function nextWindow(
   }
 }
 
+/** `windowLeftMs` says how long the window of these variables stays open: 0 while closed, undefined without one. @throws UserError */
+export function windowLeftMs(env: Environment, now: Date): number | undefined {
+  const { window } = readConfig(env)
+  return window && (lookAtWindow(window, now).leftMs ?? 0)
+}
+
 /** `holdersIn` returns the IDs of the machines that hold a lock at or below this node. An invalid lock has none. */
 export function holdersIn({ key, dir, value, nodes }: EtcdNode): string[] {
   if (dir) return (nodes ?? []).flatMap(holdersIn)

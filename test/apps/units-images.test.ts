@@ -37,6 +37,8 @@ t.test('callers share one pull, and get the digest of the pulled repository', as
     hasHealthCheck: true,
     startPeriodMs: 2000,
     orlopLabels: [],
+    id: 'sha256:1',
+    majors: {},
     bytes: 1000,
   })
   t.equal(lines.at(-1), 'localhost:5000/db:17: pulled, 1 of 1 layers')

@@ -312,6 +312,8 @@ export const LISTED: readonly Listed[] = [
     seconds: 200,
     of: [...APPS, ...FLEET],
   },
+  { path: 'test/apps/auto-update-sim.test.ts', needs: 'processes', tier: 'long', seconds: 25, of: APPS },
+  { path: 'test/apps/auto-update-held.test.ts', needs: 'processes', tier: 'quick', seconds: 4, of: APPS },
   { path: 'test/apps/jobs.test.ts', needs: 'processes', tier: 'long', seconds: 240, of: APPS },
   { path: 'test/apps/failover-sim.test.ts', needs: 'processes', tier: 'quick', seconds: 15, of: APPS },
   { path: 'test/apps/failover-sim-long.test.ts', needs: 'processes', tier: 'long', seconds: 200, of: APPS },

@@ -2,6 +2,7 @@ import type { Firewalls } from '#lib/apps/access/reach.ts'
 import type { Head } from '#lib/apps/head.ts'
 import type { MachineFacts } from '#lib/apps/machines.ts'
 import { isAppName } from '#lib/apps/names.ts'
+import { autoUpdateRemarks, updatedServices } from '#lib/apps/plan/auto-update.ts'
 import type { Contents } from '#lib/apps/plan/home.ts'
 import type { Proxies } from '#lib/apps/plan/ingress.ts'
 import { hasJobsOrHooks, jobRemarks } from '#lib/apps/plan/jobs.ts'
@@ -130,8 +131,7 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
     revision && needsProxy
       ? await planning.dns?.review(revision, running, proxies?.withoutDns ?? [])
       : undefined
-  const machines = revision && hasJobsOrHooks(revision) ? await planning.machines?.() : undefined
-  const jobs = machines && jobRemarks(revision!, running, machines)
+  const releases = await releaseRemarks(revision, running, planning)
   return {
     ...body,
     notes: [
@@ -139,16 +139,36 @@ export async function plan(request: DeployBody, planning: Planning): Promise<Pla
       ...said.reminders,
       ...body.notes,
       ...(dns?.notes ?? []),
-      ...(jobs?.notes ?? []),
+      ...releases.flatMap(({ notes }) => notes),
       ...backups,
       ...lockNotes(unlocked),
     ],
     ...(reminders.length > 0 && { reminders }),
     ...(warning && { warning }),
-    refusals: [...said.refusals, ...body.refusals, ...(dns?.refusals ?? []), ...(jobs?.refusals ?? [])],
+    refusals: [
+      ...said.refusals,
+      ...body.refusals,
+      ...(dns?.refusals ?? []),
+      ...releases.flatMap(({ refusals }) => refusals),
+    ],
     unsent,
     wanted,
   }
+}
+
+/** `releaseRemarks` asks the machines for their facts, but only if the revision has something that an older one lacks. */
+async function releaseRemarks(
+  revision: Revision | undefined,
+  running: Revision | undefined,
+  planning: Planning,
+): Promise<{ notes: string[]; refusals: string[] }[]> {
+  if (revision === undefined) return []
+  const checks = [
+    ...(hasJobsOrHooks(revision) ? [jobRemarks] : []),
+    ...(updatedServices(revision).length > 0 ? [autoUpdateRemarks] : []),
+  ]
+  const machines = checks.length === 0 ? undefined : await planning.machines?.()
+  return machines === undefined ? [] : checks.map(check => check(revision, running, machines))
 }
 
 /**

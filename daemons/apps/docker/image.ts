@@ -11,6 +11,9 @@ const DENIED =
 const UNKNOWN = /(^|: )(manifest|name) unknown|\b(manifest for|repository|artifact) \S+ not found|HTTP 404\b/
 const RATE_LIMITED = /(^|: )toomanyrequests|(HTTP|status:) 429\b/
 
+/** It leaves room for the way out in an alert. */
+const LOOKUP_REASON_LENGTH_MAX = 140
+
 /** So many images of an app are pulled at once. Docker has its own bound on the layers that it downloads. */
 export const PULLS_MAX = 6
 
@@ -35,6 +38,18 @@ export function pullFailure(reference: string, reason: string, username?: string
       ? `check the name; a private image needs ${login}`
       : `check the name, and that ${username} may read it; ${login} replaces that login`
   return new ImageUnavailable(message, hint)
+}
+
+/** `isRateLimited` tells whether Docker's words, also within a message of ours, are those of a registry's 429. */
+export function isRateLimited(text: string): boolean {
+  return RATE_LIMITED.test(text)
+}
+
+/** `lookupFailure` makes an error of Docker's words about a tag. Root's `docker login` does not count for that request. */
+export function lookupFailure(name: string, reason: string): UserError {
+  const isRefused = DENIED.test(reason) || UNKNOWN.test(reason)
+  const way = isRefused ? `check the tag and fleetctl login ${registryOf(name)}` : 'check the registry'
+  return new UserError(reason.slice(0, LOOKUP_REASON_LENGTH_MAX), `${way}, or deploy with --auto-update off`)
 }
 
 /** `checkReference` throws a `UserError` unless the text can be an image's name. */

@@ -20,6 +20,8 @@ import { oneOffRoutes } from '../api/host/one-off.ts'
 import { ApiServer } from '../api/host/server.ts'
 import { Sites, siteRoutes } from '../api/host/sites.ts'
 import { Traffic } from '../api/host/traffic.ts'
+import { windowReader } from '../api/host/window.ts'
+import { openAutoUpdates } from '../auto-update/host/parts.ts'
 import type { BackupRecords } from '../backup/host/records.ts'
 import { AppData } from '../data/host/data.ts'
 import type { Neighbours as DnsNeighbours } from '../dns/host/context.ts'
@@ -76,7 +78,7 @@ export async function runDaemon(
       ...drainRoutes({ store, fleet, ingress, restart, dns }),
       ...imageParts.routes,
       journalRoute(machineId, id => sites.peer(id), around.journal),
-      ...machineRoutes({ ...own, journal: around.journal }),
+      ...machineRoutes({ ...own, journal: around.journal, window: windowReader(root, around.locksmithUnit) }),
       ...logRoutes({ ...own, journal: around.journal }),
       ...oneOffRoutes({ machineId, store, fleet, sites, units }),
       ...siteRoutes({ store, units, data, journal: around.lastLines }),
@@ -87,7 +89,7 @@ export async function runDaemon(
   const leading = { watchers, noteAnswers: noteAnswers.bind(null, around.proxy.nameServer) }
   const leader = new Leader({ ...own, ...leading, siteOf: id => sites.of(id), clock, log })
   void leader.run(signal)
-  void jobs.schedule(() => leader.isLeading)
+  for (const lead of [jobs.schedule, parts.autoUpdates.run]) void lead(() => leader.isLeading)
   for (const part of [ingress, restart, monitor, traffic]) void part.run(signal)
   void keepLoginWarning({ keys, version: () => readVersion(root) }, around, signal)
   void followForNginx({ mesh, docker, machineId, log, onListing }, signal)
@@ -136,7 +138,8 @@ async function openParts(etcd: KeyStoreOptions, around: Surroundings, signal: Ab
   const own = { root, machineId, keys, store, fleet, sites }
   const firewalls = new FirewallWatch(own)
   const jobs = openJobs({ machine, keys, store, fleet, units, isTrial, log }, signal)
-  const parts = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls, dns, jobs }
+  const known = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls, dns, jobs }
+  const parts = { ...known, autoUpdates: openAutoUpdates({ ...known, isTrial }, around, signal) }
   return { own, parts, docker, units, monitor, restart, imageParts, onListing }
 }
 

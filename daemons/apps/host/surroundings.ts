@@ -23,6 +23,8 @@ export interface Surroundings {
   hostName: string
   /** The unit whose variables say how fleet reaches etcd; `''` to read only fleet.conf. */
   fleetUnit: string
+  /** The unit whose variables may set the reboot window. Without it, only update.conf is read. */
+  locksmithUnit?: string
   /** The command that pulls, saves and loads images. */
   docker: readonly string[]
   /** The interval of the chores. Without an app, the daemon exits when nobody has asked anything for this long. */
@@ -45,6 +47,7 @@ export function systemSurroundings(): Surroundings {
     root: '',
     hostName: hostname(),
     fleetUnit: 'fleet.service',
+    locksmithUnit: 'locksmithd.service',
     docker: ['docker'],
     roundMs: ROUND_MS,
     addressOf: host => ({ host, port: APPD_PORT }),

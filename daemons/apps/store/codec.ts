@@ -6,6 +6,7 @@ import type { Head, Phase } from '#lib/apps/head.ts'
 import { whyNoPage } from '#lib/apps/ingress/maintenance.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
+import { isObject } from '#lib/object.ts'
 
 const FORMAT = 1
 /** A head has this format during a restore or a move. An older leader would start the services on empty data. */
@@ -29,9 +30,9 @@ const STEPS = ['copy', 'unpack', 'save', 'swap']
 /** `NUMBER-HASH-PARTS`. With the hash in the key, two clients that deploy at once cannot overwrite each other. */
 const ID = /^([1-9]\d*)-([0-9a-f]{32})-([1-9]\d?)$/
 
-/** `encodeHead` writes a head with the IDs of the revisions that it keeps: the last five, and those in use. */
+/** `encodeHead` writes a head with the IDs of the revisions that it keeps: the last five, those in use, and a person's last. */
 export function encodeHead(head: Head, ids: readonly string[]): { text: string; kept: string[] } {
-  const used = [head.target, head.good, head.before]
+  const used = [head.target, head.good, head.before, head.byHand]
   const isKept = (id: string): boolean =>
     used.includes(numberOf(id)) || numberOf(id) > head.last - REVISIONS_KEPT
   const kept = head.phase === 'removed' ? [] : ids.filter(isKept)
@@ -73,6 +74,7 @@ export function decodeHead(text: string): { head: Head; kept: string[] } {
   const { at, from, to, generation, pointAt, logAt = 0 } = head.failover ?? {}
   if (![at, generation, pointAt, logAt].every(Number.isSafeInteger) || !texts([from?.name, to?.name]))
     delete head.failover
+  if (!isObject(head.tried) || !Object.values(head.tried).every(texts)) delete head.tried
   return { head, kept }
 }
 

@@ -21,6 +21,7 @@ import { PORT_CLOSED, UNHEALTHY } from '#lib/apps/status/lines.ts'
 import { errorsText, latencyText, uncountedLines, urlsText } from '#lib/apps/traffic/text.ts'
 import { rootText } from '#lib/apps/translate/root.ts'
 import { clockText } from '#lib/text/words.ts'
+import { imageLines, imageNotes } from './images.ts'
 import { jobLines } from './jobs.ts'
 import { maintenanceLines } from './maintenance.ts'
 import { lastExitText, memoryText, restartsOf } from './past.ts'
@@ -160,7 +161,11 @@ export function appsLines({ apps, unreadable }: AppsBody): string[] {
     ...apps.map(app => [app.name, String(app.target || '-'), app.home?.name ?? '-', stateOf(app)]),
     ...unreadable.map(({ name, reason }) => [name, '-', '-', reason]),
   ])
-  const notes = [...apps.flatMap(accessNotes), ...new Set(apps.flatMap(app => app.firewallNotes ?? []))]
+  const notes = [
+    ...apps.flatMap(accessNotes),
+    ...apps.flatMap(imageNotes),
+    ...new Set(apps.flatMap(app => app.firewallNotes ?? [])),
+  ]
   return [...table, ...trafficLines(apps), ...notes.map(note => `note: ${note}`)]
 }
 
@@ -208,6 +213,7 @@ export function appLines(app: AppBody, now: number, backupAt?: number): string[]
       : columns([['SERVICE', 'READY', 'MACHINES', ...facts('RESTARTS', 'MEMORY'), 'WHY'], ...rows])),
     ...services.map(lastExitText).flatMap(text => (text === '' ? [] : `last exit: ${text}`)),
     ...jobLines(jobs, now, columns),
+    ...imageLines(app, now),
     ...entranceLines(app, now),
     ...trafficLines([app]),
     ...[...services, ...jobs].flatMap(one =>

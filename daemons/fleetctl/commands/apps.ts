@@ -58,6 +58,11 @@ fleetctl deploy --home core-03 --restore shop.tar     # with the data of an expo
       list(['env-file'], 'FILE', 'variables for Compose, in place of .env'),
       list(['scale'], 'SERVICE=N', 'instances of a service; remembered until SERVICE='),
       list(['tag'], 'SERVICE=TAG', "a tag or @digest in place of the file's; remembered until SERVICE="),
+      list(
+        ['auto-update'],
+        'SERVICES',
+        'install their newer images, or all; off ends the checks; remembered until --auto-update=',
+      ),
       list(['data'], 'PATH', 'a mounted path that is data and starts as a copy; remembered'),
       list(['empty-data'], 'PATH', 'a mounted path that becomes data without its content here'),
       list(['send'], 'PATH', 'a mounted path that was data, and is sent read-only from now on'),

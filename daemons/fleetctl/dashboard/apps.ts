@@ -2,6 +2,7 @@
 
 import { portName, portWay } from '#lib/apps/access/published.ts'
 import { whoText } from '#lib/apps/access/reach.ts'
+import { imageText } from '#lib/apps/auto-update/status.ts'
 import { lossText } from '#lib/apps/backup/loss.ts'
 import type { BackupRow } from '#lib/apps/backup/shapes.ts'
 import { allRoutes, rulesText } from '#lib/apps/ingress/rules.ts'
@@ -49,7 +50,7 @@ export function appRow(app: AppBody, troubles: readonly Trouble[], now = 0): App
     ...(app.traffic && { traffic: trafficRows(app.traffic) }),
     ...(access.length > 0 && { access }),
     services: [
-      ...services.map(service => serviceRow(app, service)),
+      ...services.map(service => serviceRow(app, service, now)),
       ...(app.jobs ?? []).map(job => jobRow(app, job, now)),
     ],
   }
@@ -89,12 +90,22 @@ function accessRows(app: AppBody): AccessRow[] {
   return rows.sort((a, b) => Number(b.isWarning) - Number(a.isWarning))
 }
 
-function serviceRow(app: AppBody, service: ServiceBody): ServiceRow {
+function freshnessOf({ images }: AppBody, service: string, now: number): string | undefined {
+  const image = images?.find(({ services }) => services.includes(service))
+  return image && imageText(image, now)
+}
+
+function serviceRow(app: AppBody, service: ServiceBody, now: number): ServiceRow {
   const { name, kind, image, ready, wanted, why, isDone } = service
   const { level, dots } = serviceState(app, service)
   const count = isDone ? 'done' : kind !== 'job' ? `${ready}/${wanted}` : ready >= wanted ? 'done' : 'job'
   const restarts = restartsOf(service)
-  const facts = [memoryText(service), restarts && counted(restarts, 'restart'), lastExitText(service)]
+  const facts = [
+    memoryText(service),
+    restarts && counted(restarts, 'restart'),
+    lastExitText(service),
+    freshnessOf(app, name, now),
+  ]
     .filter(Boolean)
     .join(' · ')
   return {
@@ -130,7 +141,9 @@ function jobRow(app: AppBody, job: JobBody, now: number): ServiceRow {
     level: isTroubled ? 'warn' : pausedBy ? 'idle' : dots.length > 0 ? 'moving' : 'good',
     ready: 'job',
     why: isTroubled ? outcome : '',
-    facts: [scheduleText(schedule), next, !isTroubled && outcome].filter(Boolean).join(' · '),
+    facts: [scheduleText(schedule), next, !isTroubled && outcome, freshnessOf(app, name, now)]
+      .filter(Boolean)
+      .join(' · '),
     dots,
   }
 }

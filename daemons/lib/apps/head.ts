@@ -53,6 +53,10 @@ export interface Head {
   maintenance?: Maintenance
   /** The last failover that was begun. */
   failover?: Failover
+  /** By a marked image's `normalName`, the `hashesOf` those that no automatic update may install again. */
+  tried?: Record<string, string[]>
+  /** The last revision of a person, which is kept while automatic ones follow it. */
+  byHand?: number
 }
 
 /** `Failover` marks a restore that the backup machine has begun by itself. Times are in milliseconds since 1970. */

@@ -72,6 +72,10 @@ export interface MachineFacts {
   rebootWindow?: { opensAt: number; lengthMs: number; everyMs: number }
   /** Its release runs jobs and hooks. */
   knowsJobs?: boolean
+  /** Its release updates the images of apps. */
+  knowsAutoUpdate?: boolean
+  /** How long its reboot window stays open, whatever the strategy; 0 while that is closed. Absent if it has none. */
+  windowLeftMs?: number
   /** The last line of locksmithd, while it runs. */
   restart?: string
 }

@@ -39,11 +39,13 @@ export interface ChoiceChanges extends ProxyChoices {
   certificates?: Record<string, string>
   /** By service, as in `RedeployBody`. The revision's images remember them. */
   tags?: Record<string, string>
+  /** The words of `--auto-update`: services, `all` or `off`. They replace the remembered ones. */
+  autoUpdate?: string[]
 }
 
 /** `KnownChoices` is the part of a plan by which a client sees that an `appd` has not ignored a newer flag. */
 export interface KnownChoices {
-  knownChoices?: readonly (keyof ProxyChoices | 'tags')[]
+  knownChoices?: readonly (keyof ProxyChoices | 'tags' | 'autoUpdate')[]
   /** It has read the file's x-routes. */
   knowsFileRoutes?: boolean
   /** It has read the file's jobs and hooks. */

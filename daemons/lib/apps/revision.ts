@@ -68,6 +68,15 @@ export interface Deployed {
   at: number
   /** `USER@HOST`, as the client says; `''` if it does not. */
   by: string
+  /** The cluster has made it, to install a newer image. */
+  isAutomatic?: true
+}
+
+/** `AutoUpdate` marks an image whose registry is asked daily. With `monitor`, a newer one is only reported. */
+export interface AutoUpdate {
+  mode: 'update' | 'monitor'
+  /** How long a new digest waits. Absent: the default. */
+  cooldownMs?: number
 }
 
 /** `Ownership` is the owner and mode of a file or folder. */
@@ -90,6 +99,8 @@ export interface Choices extends ProxyChoices {
   acme?: string
   /** By host, the user's own chain and key, in PEM. */
   certificates?: Record<string, string>
+  /** The services whose images are updated besides those with a label. With `off`, no registry is asked at all. */
+  autoUpdate?: string[] | 'all' | 'off'
 }
 
 /** `ProxyChoices` holds the choices that apply to all routes of an app. */
@@ -129,6 +140,8 @@ export interface Service {
   /** The text of each instance's unit. */
   unit: string
   image: Image
+  /** It is no part of the service's version, so a change restarts nothing. */
+  autoUpdate?: AutoUpdate
   /** The body of Docker's `POST /containers/create`. `requestOf` adds the parts that depend on `since` and `count`. */
   container: Record<string, unknown>
   /** Docker networks, the app's own first. Empty with `network_mode` `host` or `none`. */
@@ -166,6 +179,10 @@ export interface ImageFacts {
   startPeriodMs: number
   /** The names of its labels that begin with `orlop.`. Absent for a sent image, and from an older release. */
   orlopLabels?: string[]
+  /** Docker's ID, which is that of one architecture's image. Absent like `orlopLabels`, as is `majors`. */
+  id?: string
+  /** What it says of its major version, as `majorsOf` reads it. */
+  majors?: Record<string, string>
 }
 
 /** A file or folder of the client, which is mounted read-only. */

@@ -1,6 +1,7 @@
 import type { Arch } from '../architecture.ts'
 import type { DnsBody } from '../dns/shapes.ts'
 import type { Protocol } from '../firewall/policy.ts'
+import type { ImageBody } from './auto-update/shapes.ts'
 import type { BackupsBody } from './backup/shapes.ts'
 import type { FailoverBody } from './failover/status.ts'
 import type { Home, Phase, RolloutFailure, Seed, WorkNote } from './head.ts'
@@ -207,6 +208,8 @@ export interface AppsBody {
   backups?: BackupsBody
   /** Absent while no DNS provider is set. */
   dns?: DnsBody
+  /** When the weekly message about newer images was last due, in milliseconds since 1970. */
+  imagesReportedAt?: number
 }
 
 export interface AppBody {
@@ -241,6 +244,8 @@ export interface AppBody {
   services: ServiceBody[]
   /** Those that run at their times or by hand. Absent if it has none. */
   jobs?: JobBody[]
+  /** Those that are marked, out of date or cannot be checked. Only for a caller that does not wait, and not part of the tag. */
+  images?: ImageBody[]
   /** The proxy's. */
   ports: Port[]
   /** All ports, also Docker's, and who reaches them. An older appd leaves it out. */

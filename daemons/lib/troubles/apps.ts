@@ -16,6 +16,8 @@ import { byLevel, clockText } from './words.ts'
 
 /** Work that has run for this long is not ended, but a person should know of it. */
 const SLOW_MINUTES = 10
+/** With the sentence about the data and its `restore`, that makes the 300 characters of a notice. */
+const SUMMARY_LENGTH_MAX = 175
 
 const STATES: Record<InstanceBody['state'], [Level, string]> = {
   waiting: ['moving', 'waiting'],
@@ -156,7 +158,7 @@ function hintsOf(app: AppBody, service: ServiceBody): AlertHints {
   return { why: exit === undefined ? own : `${own}; it ${exitText(exit)}` }
 }
 
-function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
+function failureOf({ name, phase, good, failure, history }: AppBody): Trouble[] {
   if (failure === undefined || phase === 'removed' || phase === 'removing') return []
   const { revision, service, machine, reason, lines, mayHaveChangedData, undo } = failure
   const end = phase === 'running' ? `, rolled back to revision ${good}` : ''
@@ -165,15 +167,23 @@ function failureOf({ name, phase, good, failure }: AppBody): Trouble[] {
   const data = mayHaveChangedData
     ? `. A job or a service with data had started, and data is not rolled back${undo ? ` unless you run ${undo}` : ''}`
     : ''
+  const isAutomatic = history?.some(one => one.revision === revision && one.isAutomatic)
+  const subject =
+    revision === 0 ? 'its roll-out' : `${isAutomatic ? 'the automatic update to ' : ''}revision ${revision}`
+  // A message is cut at its end, where the command is.
+  const summary = (where + summaryOf(failure)).slice(
+    0,
+    data === '' ? undefined : SUMMARY_LENGTH_MAX - name.length,
+  )
   return [
     {
       key: `rollout ${name} ${revision}`,
       level: phase === 'failed' ? 'bad' : 'warn',
-      what: `${name}: ${revision === 0 ? 'its roll-out' : `revision ${revision}`} failed${end}`,
+      what: `${name}: ${subject} failed${end}`,
       why: where + reason + data,
       lines,
       command: `fleetctl apps ${name}`,
-      alert: { kind: 'urgent', why: where + summaryOf(failure) + data, source: `app ${name}` },
+      alert: { kind: 'urgent', why: summary + data, source: `app ${name}` },
     },
   ]
 }

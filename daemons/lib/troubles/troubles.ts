@@ -4,6 +4,7 @@ import { appTroubles, moveOf } from './apps.ts'
 import { etcdTroubles, updateTroubles } from './cluster.ts'
 import { dnsTroubles } from './dns.ts'
 import { builderTroubles, unseenWarnings } from './fixes.ts'
+import { imageTroubles } from './images.ts'
 import { knownMachines, machineTroubles } from './machines.ts'
 import { isUp, lockHolderOf, restartingOf, type Seen } from './seen.ts'
 import type { Trouble } from './shapes.ts'
@@ -42,6 +43,7 @@ export function troublesOf(seen: Seen, now: number): Trouble[] {
     ...ofApps,
     ...ofUnits,
     ...ofBackups(seen, now),
+    ...imageTroubles(seen.apps, now),
     ...dnsTroubles(seen.apps?.dns),
     ...updateTroubles(seen, now),
     ...builderTroubles(seen, now),

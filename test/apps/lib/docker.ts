@@ -173,8 +173,9 @@ export class FakeDocker extends EventEmitter {
       return refusal(400, "unsupported Content-Type header: must be 'application/json'")
     const body = JSON.parse(sent || '{}')
     if (line === 'POST /auth') return this.store.checkLogin(body)
-    if (line === 'POST /images/create')
-      return this.store.pullByApi(query, request.headers['x-registry-auth'] as string | undefined)
+    const login = request.headers['x-registry-auth'] as string | undefined
+    if (line === 'POST /images/create') return this.store.pullByApi(query, login)
+    if (line.startsWith('GET /distribution/')) return this.store.lookUp(line, login)
     if (/^\w+ \/images\//.test(line)) return this.store.answer(line, query)
     const [, kind, name = '', verb = ''] = line.split('/')
     const call = `${request.method} ${verb}`.trim()

@@ -41,6 +41,7 @@ export class FakeImages {
   /** By registry, what `docker login` has stored for root. Only the command knows these. */
   readonly rootLogins = new Map<string, Account>()
   readonly pulls: string[] = []
+  readonly lookups: string[] = []
   /** Each pull fails while this is set. */
   trouble: 'limited' | 'away' | undefined
   /** A registry still serves the digest of an image whose tag has moved on. */
@@ -89,13 +90,24 @@ export class FakeImages {
     return refusal(401, `Get "https://${host}/v2/": ${wrongLogin(login)}`)
   }
 
-  /** `POST /images/create`. Docker takes a header that it cannot decode, as one without its padding, for no login. */
+  /** `GET /distribution/NAME/json`. Root's logins do not count. */
+  lookUp(line: string, header = ''): Answer {
+    const key = keyOf(/^GET \/distribution\/(.+)\/json$/.exec(line)![1]!)
+    this.lookups.push(key)
+    if (this.trouble !== undefined)
+      return refusal(500, this.trouble === 'away' ? unreachable(hostOf(key)) : LIMITED)
+    const login = loginIn(header)
+    if (!this.#admits(hostOf(key), login))
+      return refusal(401, login?.username === undefined ? 'no basic auth credentials' : wrongLogin(login))
+    const digest = this.#publish().get(key)?.split('@')[1]
+    return digest === undefined ? this.#lacks(key) : [200, { Descriptor: { digest } }]
+  }
+
+  /** `POST /images/create`. */
   pullByApi(query: URLSearchParams, header = ''): Answer {
-    const isPadded = /^[\w-]+={0,2}$/.test(header) && header.length % 4 === 0
-    const login = isPadded ? JSON.parse(`${Buffer.from(header, 'base64url')}`) : undefined
     const tag = query.get('tag') ?? ''
     if (tag === '') return refusal(400, 'the fake does not pull all tags of a repository')
-    return this.pull(`${query.get('fromImage')}${isId(tag) ? '@' : ':'}${tag}`, login)
+    return this.pull(`${query.get('fromImage')}${isId(tag) ? '@' : ':'}${tag}`, loginIn(header))
   }
 
   /** Pulls as root's `docker pull` does, or with this login. A good answer has the events. */
@@ -124,6 +136,11 @@ export class FakeImages {
       { status: `Status: Downloaded newer image for ${key}` },
     ]
     return [200, events]
+  }
+
+  /** The registry drops each image whose tag moves on from now. */
+  forget(): void {
+    this.#published.clear()
   }
 
   /** Returns the digest reference of each tag. */
@@ -190,6 +207,12 @@ export class FakeImages {
     const names = this.#namesOf(id).sort()
     return { RepoTags: names.filter(isTag), RepoDigests: names.filter(name => !isTag(name)) }
   }
+}
+
+/** Docker takes a header that it cannot decode, as one without its padding, for no login. */
+function loginIn(header: string): Account | undefined {
+  const isPadded = /^[\w-]+={0,2}$/.test(header) && header.length % 4 === 0
+  return isPadded ? JSON.parse(`${Buffer.from(header, 'base64url')}`) : undefined
 }
 
 function unreachable(host: string): string {

@@ -3,6 +3,7 @@ import { replaceFile } from '#lib/host/durable.ts'
 import { readIfThere } from '#lib/host/files.ts'
 import { systemClock as clock } from '#lib/time/host/clock.ts'
 import { failoverNews } from '#lib/troubles/failover.ts'
+import { imageNews } from '#lib/troubles/images.ts'
 import type { Trouble } from '#lib/troubles/shapes.ts'
 import { troublesOf, unseenOf } from '#lib/troubles/troubles.ts'
 import { afterLook, afterTry, isDue, type Look } from '../decide.ts'
@@ -86,7 +87,10 @@ export class Sender {
       troubles: troublesOf(seen, Date.now()),
       unseen: unseenOf(seen, Date.now()),
       arrival: arrivalOf(seen),
-      events: seen.apps?.apps.flatMap(app => failoverNews(app, Date.now())),
+      events: [
+        ...(seen.apps?.apps ?? []).flatMap(app => failoverNews(app, Date.now())),
+        ...imageNews(seen.apps, Date.now()),
+      ],
       minutes,
     }
     const decided = afterLook(decodeState(old.text), this.#lookOf(settings, found))

@@ -27,7 +27,7 @@ import type { LocalFleet } from '../../fleet/host/fleet.ts'
 import type { Ingress } from '../../ingress/host/ingress.ts'
 import { type AppStore, HeadChanged, StoreAway } from '../../store/store.ts'
 import type { Mesh } from '../../units/host/mesh.ts'
-import type { Backups, Dns, Failover, Jobs } from '../../world.ts'
+import type { AutoUpdates, Backups, Dns, Failover, Jobs } from '../../world.ts'
 import { deploy, type Planning, plan, readDeploy } from '../deploy.ts'
 import { dryRun } from '../dry-run.ts'
 import { readRedeploy, redeploy } from '../redeploy.ts'
@@ -69,6 +69,7 @@ export interface Parts {
   failover?: Failover
   dns?: Dns
   jobs?: Jobs
+  autoUpdates?: AutoUpdates
   firewalls?: FirewallWatch
   keys?: Pick<KeyStore, 'get'>
 }
@@ -208,6 +209,10 @@ function describe(
   }
 }
 
+function withImages(app: AppBody, images: AppBody['images'] = []): AppBody {
+  return images.length === 0 ? app : { ...app, images }
+}
+
 /** `firewallsFor` brings the firewalls up to date for `describe`, if one of these apps has a port. */
 async function firewallsFor(
   { firewalls }: Parts,
@@ -241,10 +246,12 @@ export async function listing(parts: Parts): Promise<AppsBody> {
   await parts.jobs?.readyFor(await allApps(store))
   const [view, apps] = [await fleet.look(), await allApps(store)]
   const [backups, dns] = [parts.backups?.describe(apps), parts.dns?.describe(view)]
+  const found = await parts.autoUpdates?.look(apps, view)
   return {
+    ...(found?.reportedAt !== undefined && { imagesReportedAt: found.reportedAt }),
     ...(dns && { dns }),
     ...(backups && { backups }),
-    apps: apps.map(app => describe(parts, app, view)),
+    apps: apps.map(app => withImages(describe(parts, app, view), found?.imagesOf(app))),
     unreadable: [...store.unreadable()].map(([name, reason]) => ({ name, reason })),
   }
 }
@@ -268,7 +275,11 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
     })
     const lines = new Map<string, string>()
     for (const [unit, last] of asked) lines.set(unit, (await last)[0] ?? '')
-    const described = describe(parts, app, view, unit => lines.get(unit) ?? '')
+    const images = (await parts.autoUpdates?.look([app], view))?.imagesOf(app)
+    const described = withImages(
+      describe(parts, app, view, unit => lines.get(unit) ?? ''),
+      images,
+    )
     const home = app.head.phase === 'preparing' ? (app.head.newHome ?? app.head.home) : undefined
     const pulls = home === undefined ? [] : await sites.pulls(name, home.id)
     return { ...described, ...(pulls.length > 0 && { pulls }), contents: contentsOf(app), tag: status.tag }

@@ -13,7 +13,7 @@ import type { Route } from './server.ts'
 
 interface Parts {
   machineId?: string
-  images: Pick<Images, 'facts'>
+  images: Pick<Images, 'facts'> & Partial<Pick<Images, 'factsOfCopy'>>
   fleet: { look(): Promise<FleetView> }
   sites: { peer(machineId: string): Peer }
 }
@@ -24,6 +24,8 @@ interface Wanted {
   arch: Arch
   /** The ID of the machine that will likely run the image. */
   puller?: string | undefined
+  /** An image that the machine has is described without a pull. An older release pulls all the same. */
+  takesCopy?: boolean
 }
 
 /** A plan treats the failures of a pull differently, so they travel as results. */
@@ -33,7 +35,7 @@ type Answer =
 
 /** `pullFor` looks an image up for an app's plan. @throws as `Images.facts`, and SiteAway */
 export async function pullFor(
-  { app, name, arch, puller }: Wanted,
+  { app, name, arch, puller, takesCopy }: Wanted,
   { machineId, images, fleet, sites }: Parts,
   progress: (line: string) => void,
   signal: AbortSignal,
@@ -41,7 +43,7 @@ export async function pullFor(
   const pullOn = async (id: string): Promise<ImageFacts> => {
     const peer = { ...sites.peer(id), signal }
     const tell = (line: string): void => progress(`${line} (on ${peer.name})`)
-    const answer = await call<Answer>(peer, `/v1/site/${app}/pull`, { name }, tell)
+    const answer = await call<Answer>(peer, `/v1/site/${app}/pull`, { name, takesCopy }, tell)
     if ('facts' in answer) return answer.facts
     if (answer.isStalled) throw new PullStalled(`${peer.name} ${answer.message}`, answer.hint)
     throw new (answer.isUnavailable ? ImageUnavailable : PullFailed)(answer.message, answer.hint)
@@ -53,7 +55,8 @@ export async function pullFor(
       // A second stall would double the wait. Else that machine may be older, away, or without root's login.
       if (error instanceof PullStalled || signal.aborted) throw error
     }
-  if (arch === OWN_ARCH) return await images.facts(name, progress, signal, app)
+  if (arch === OWN_ARCH)
+    return (await copyOf(images, name, takesCopy)) ?? (await images.facts(name, progress, signal, app))
   // Docker keeps one platform of an image under its digest, so this machine cannot pull for another.
   const machine = (await fleet.look()).machines.values().find(one => archOfMachine(one) === arch)
   if (machine === undefined) throw new UserError(`no ${arch} machine is up to pull ${name}`)
@@ -66,11 +69,12 @@ export function pullRoute({ images }: Pick<Parts, 'images'>): Route {
     method: 'POST',
     path: '/v1/site/*/pull',
     async answer(exchange, app) {
-      const { name } = ((await exchange.json()) ?? {}) as { name?: unknown }
+      const { name, takesCopy } = ((await exchange.json()) ?? {}) as { name?: unknown; takesCopy?: unknown }
       if (typeof name !== 'string') throw new Refusal(400, 'the request lacks the name of an image')
       await exchange.lines(async (progress): Promise<Answer> => {
         try {
-          return { facts: await images.facts(name, progress, exchange.signal, app) }
+          const copy = await copyOf(images, name, takesCopy)
+          return { facts: copy ?? (await images.facts(name, progress, exchange.signal, app)) }
         } catch (error) {
           if (!(error instanceof PullFailed)) throw error
           return {
@@ -83,4 +87,12 @@ export function pullRoute({ images }: Pick<Parts, 'images'>): Route {
       })
     },
   }
+}
+
+async function copyOf(
+  images: Parts['images'],
+  name: string,
+  takesCopy: unknown,
+): Promise<ImageFacts | undefined> {
+  return takesCopy === true ? await images.factsOfCopy?.(name) : undefined
 }

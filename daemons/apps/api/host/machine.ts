@@ -29,6 +29,8 @@ const WRITE_PROBE = '/var/lib/.appd-probe'
 const UNIT_NAME = /^[\w:.@\\-]{1,255}$/
 /** This ID names the machine that is asked, so that no request goes round in a circle. */
 export const SELF = 'self'
+/** By these a plan tells this release from an older one. */
+const KNOWN = { knowsJobs: true, knowsAutoUpdate: true }
 
 export interface MachineParts {
   /** Goes before each path. */
@@ -37,6 +39,7 @@ export interface MachineParts {
   keys: Pick<KeyStore, 'get'>
   fleet: { look(): Promise<FleetView> }
   sites: { peer(machineId: string): Peer }
+  window?(): Promise<Pick<MachineFacts, 'rebootWindow' | 'windowLeftMs'>>
   journal: {
     entries(query: {
       matches: string[]
@@ -68,7 +71,7 @@ export function machineRoutes(parts: MachineParts): Route[] {
       answer: async (exchange, id) =>
         exchange.send(
           isOwn(id!)
-            ? { ...(await readFacts(parts.root)), knowsJobs: true }
+            ? { ...(await readFacts(parts.root)), ...(await parts.window?.()), ...KNOWN }
             : await askFacts(await peerOf(id!)),
         ),
     },
@@ -238,14 +241,20 @@ async function stateFaultOf(root: string): Promise<MachineFacts['stateFault']> {
   }
 }
 
-async function rebootsOf(
-  root: string,
-): Promise<Pick<MachineFacts, 'rebootStrategy' | 'rebootWindow'> | undefined> {
+/** `readUpdateConf` returns the variables of the files that locksmithd reads, or undefined if there is none. */
+export async function readUpdateConf(root: string): Promise<Record<string, string> | undefined> {
   const files = (await Promise.all(UPDATE_CONFS.map(path => loadConf(root + path)))).filter(
     one => one !== undefined,
   )
   if (files.length === 0) return undefined
-  const env = Object.fromEntries([...readConf(files).entries].map(([key, { value }]) => [key, value]))
+  return Object.fromEntries([...readConf(files).entries].map(([key, { value }]) => [key, value]))
+}
+
+async function rebootsOf(
+  root: string,
+): Promise<Pick<MachineFacts, 'rebootStrategy' | 'rebootWindow'> | undefined> {
+  const env = await readUpdateConf(root)
+  if (env === undefined) return undefined
   const rebootWindow = nextWindow(env, new Date())
   return {
     rebootStrategy: env.REBOOT_STRATEGY?.trim().toLowerCase() || 'reboot',

@@ -6,7 +6,7 @@ import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { thisMachine } from '#lib/host/machine-id.ts'
 import { ClientError, openLines, request } from '#lib/http/host/client.ts'
-import { checkReference } from '../image.ts'
+import { checkReference, lookupFailure } from '../image.ts'
 import { withoutPassword } from '../login.ts'
 import type {
   ContainerDetails,
@@ -25,6 +25,8 @@ import type {
 const API = 'http://docker/v1.45'
 /** The first request may start Docker, and a new container first gets a copy of its image's files in each new volume. */
 const ANSWER_MS_MAX = 10 * 60_000
+/** Docker waits for ever on a registry that has gone silent. */
+const LOOKUP_MS_MAX = 2 * 60_000
 /** The name that `docker login` gives Docker Hub. */
 const HUB_ADDRESS = 'https://index.docker.io/v1/'
 
@@ -211,6 +213,26 @@ export class Docker {
     await this.#ask('POST', '/auth', authOf(registry, login), text => withoutPassword(text, login))
   }
 
+  /**
+   * Asks the registry for the digest of a tag, and pulls no layer. For several architectures it is the digest of their
+   * list, as after a pull. @throws UserError
+   */
+  async digestOf(name: string, login: LoginBody | undefined): Promise<string> {
+    checkReference(name)
+    const { status, body } = await request({
+      url: `${API}/distribution/${name}/json`,
+      socketPath: this.#socketPath,
+      headers: authHeader(name, login),
+      timeoutMs: LOOKUP_MS_MAX,
+    }).catch(error => Promise.reject(unanswered(error)))
+    const text = body.toString()
+    const digest = status === 200 ? JSON.parse(text).Descriptor?.digest : undefined
+    if (/^sha256:[0-9a-f]{64}$/.test(digest)) return digest
+    const words = status === 200 ? 'the registry gave no digest' : messageIn(text)
+    const reason = reasonOf(login ? withoutPassword(words, login) : words) || `status: ${status}`
+    throw lookupFailure(name, status === 429 ? `toomanyrequests: ${reason}` : reason)
+  }
+
   /** Pulls. A login travels in a header. A failure that comes after the first event is an event too. */
   async *pull(
     reference: string,
@@ -219,17 +241,12 @@ export class Docker {
   ): AsyncGenerator<PullEvent> {
     checkReference(reference)
     const { repository: fromImage, tag, digest } = parseReference(reference)
-    // Go's decoder wants the padding that Node's base64url leaves out, and takes a header without it for no login.
-    const auth = Buffer.from(JSON.stringify(login ? authOf(registryOf(reference), login) : {}))
-      .toString('base64')
-      .replaceAll('+', '-')
-      .replaceAll('/', '_')
     try {
       const { status, lines } = await openLines({
         method: 'POST',
         url: `${API}/images/create?${new URLSearchParams({ fromImage, tag: digest || tag })}`,
         socketPath: this.#socketPath,
-        headers: { 'X-Registry-Auth': auth },
+        headers: authHeader(reference, login),
         timeoutMs: ANSWER_MS_MAX,
         signal,
       })
@@ -267,6 +284,14 @@ export class Docker {
 
 function authOf(registry: string, { username, password }: LoginBody): object {
   return { username, password, serveraddress: registry === DOCKER_HUB ? HUB_ADDRESS : registry }
+}
+
+/** Go's decoder wants the padding that Node's base64url leaves out, and takes a header without it for no login. */
+function authHeader(reference: string, login: LoginBody | undefined): Record<string, string> {
+  const text = Buffer.from(JSON.stringify(login ? authOf(registryOf(reference), login) : {})).toString(
+    'base64',
+  )
+  return { 'X-Registry-Auth': text.replaceAll('+', '-').replaceAll('/', '_') }
 }
 
 function unanswered(error: unknown): unknown {

@@ -1,5 +1,5 @@
 import { addAbortListener } from 'node:events'
-import { factsOf } from '#lib/apps/images/image.ts'
+import { factsOf, majorsOf } from '#lib/apps/images/image.ts'
 import { normalName, registryOf } from '#lib/apps/images/reference.ts'
 import type { ImageFacts } from '#lib/apps/revision.ts'
 import type { LoginBody } from '#lib/apps/shapes.ts'
@@ -9,6 +9,7 @@ import type { Clock } from '#lib/time/clock.ts'
 import { systemClock } from '#lib/time/host/clock.ts'
 import { checkReference, PullFailed, PullStalled, pinned } from '../image.ts'
 import type { PulledFacts } from '../marks.ts'
+import type { ImageDetails } from '../shapes.ts'
 import type { Docker } from './docker.ts'
 import { pullImage } from './pull.ts'
 import type { PulledImages } from './pulled.ts'
@@ -79,13 +80,18 @@ export class Images {
     const details = await this.#docker.inspectImage(reference)
     if (details === undefined) throw new UserError(`${name} was removed just after its pull`, 'try again')
     this.#lift(normalName(reference))
-    const facts: PulledFacts = {
-      ...factsOf(reference, details, OWN_ARCH),
-      orlopLabels: Object.keys(details.Config?.Labels ?? {}).filter(label => /^orlop\./i.test(label)),
-      pulledAt: Date.now(),
-      bytes: details.Size ?? 0,
-    }
-    return facts
+    return pulledFacts(reference, details)
+  }
+
+  /** Returns the facts of an image that this machine has. Its registry may have dropped it since. */
+  async factsOfCopy(reference: string): Promise<ImageFacts | undefined> {
+    const details = await this.#docker.inspectImage(reference)
+    return details && pulledFacts(reference, details)
+  }
+
+  /** Asks the registry for the digest of a tag, with the cluster's login. @throws UserError */
+  async digestOf(name: string): Promise<string> {
+    return await this.#docker.digestOf(name, await this.#options.loginFor?.(registryOf(name)))
   }
 
   /** Pulls the image unless Docker has it, so that a restart needs no registry. After a failure it first waits. */
@@ -188,5 +194,16 @@ export class Images {
   #lift(key: string): void {
     this.#backoffs.get(key)?.lifted.abort()
     this.#backoffs.delete(key)
+  }
+}
+
+function pulledFacts(reference: string, details: ImageDetails): PulledFacts {
+  return {
+    ...factsOf(reference, details, OWN_ARCH),
+    orlopLabels: Object.keys(details.Config?.Labels ?? {}).filter(label => /^orlop\./i.test(label)),
+    id: details.Id,
+    majors: majorsOf(details),
+    pulledAt: Date.now(),
+    bytes: details.Size ?? 0,
   }
 }

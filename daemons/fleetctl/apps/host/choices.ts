@@ -7,6 +7,7 @@ import { readTrustedProxies } from '#lib/apps/ingress/trusted.ts'
 import type { ChoiceChanges, KnownChoices, Project } from '#lib/apps/project.ts'
 import { readTagWords } from '#lib/apps/redeploy.ts'
 import type { PlanBody } from '#lib/apps/shapes.ts'
+import { updateLabelOf } from '#lib/apps/translate/auto-update.ts'
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { fieldsOf } from '#lib/object.ts'
@@ -26,11 +27,13 @@ export async function readChoices({ flags }: Context): Promise<ChoiceChanges> {
   const certificates = new Map<string, string>()
   for (const [host, file] of Object.entries(pairs('certificate', 'HOST=FILE')))
     certificates.set(routeKey(host), file === '' ? '' : await readCertificateFiles(routeKey(host), file))
-  const networks = flags.all('trusted-proxy').flatMap(word => word.split(/[\s,]+/).filter(Boolean))
+  const listed = (name: string): string[] =>
+    flags.all(name).flatMap(word => word.split(/[\s,]+/).filter(Boolean))
   return {
     ...(flags.given('acme') && { acme: flags.text('acme') }),
     ...(certificates.size > 0 && { certificates: Object.fromEntries(certificates) }),
-    ...(flags.given('trusted-proxy') && { trustedProxies: readTrustedProxies(networks) }),
+    ...(flags.given('trusted-proxy') && { trustedProxies: readTrustedProxies(listed('trusted-proxy')) }),
+    ...(flags.given('auto-update') && { autoUpdate: listed('auto-update') }),
     ...(flags.given('access-log') && { hasAccessLog: flags.on('access-log') }),
     ...(flags.given('tag') && { tags: readTags(flags.all('tag'), { mayEnd: true }) }),
     routes: pairs('route', 'HOST=SERVICE'),
@@ -54,6 +57,7 @@ export function requireKnownChoices(choices: ChoiceChanges, plan: PlanBody & Kno
     ['trustedProxies', '--trusted-proxy'],
     ['hasAccessLog', '--access-log'],
     ['tags', '--tag'],
+    ['autoUpdate', '--auto-update'],
   ] as const
   for (const [name, flag] of flags)
     if (name in choices && !plan.knownChoices?.includes(name))
@@ -85,6 +89,18 @@ export function requireKnownJobs({ compose }: Project, plan: PlanBody & KnownCho
     throw new Failure(
       'jobs and hooks need a newer release on the machines; update them first. Nothing was changed',
     )
+}
+
+/** `requireKnownLabels` stops a deploy whose owner would believe its images fresh, while `appd` ignores the label. */
+export function requireKnownLabels({ compose }: Project, plan: PlanBody & KnownChoices): void {
+  if (plan.knownChoices?.includes('autoUpdate')) return
+  for (const [name, service] of Object.entries(fieldsOf(fieldsOf(compose).services))) {
+    const label = updateLabelOf(fieldsOf(fieldsOf(service).labels))
+    if (label !== undefined)
+      throw new Failure(
+        `the label ${label} of ${name} needs a newer release on the machines; update them first, or take it out. Nothing was changed`,
+      )
+  }
 }
 
 /** `word` names one file, or several with commas between them. */

@@ -15,7 +15,13 @@ import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
 import { jsonText, linesText, OLDER_APPD, planLines } from '../text.ts'
 import { type Appd, appPath } from './appd.ts'
-import { readChoices, requireKnownChoices, requireKnownJobs, requireKnownRoutes } from './choices.ts'
+import {
+  readChoices,
+  requireKnownChoices,
+  requireKnownJobs,
+  requireKnownLabels,
+  requireKnownRoutes,
+} from './choices.ts'
 import { askDryRun } from './dry-run.ts'
 import { authorOf, begin, confirm, follow, requireTerminal, whenAvailable } from './follow.ts'
 import { type Gathered, OwnImages } from './images.ts'
@@ -66,6 +72,7 @@ export async function deploy(context: Context, appd: Appd): Promise<number> {
   requireKnownChoices(choices, plan)
   requireKnownRoutes(project, plan)
   requireKnownJobs(project, plan)
+  requireKnownLabels(project, plan)
   if (plan.warning !== undefined) io.err(linesText([plan.warning]))
   if (plan.refusals.length > 0) {
     io.err(linesText([...plan.refusals, 'Nothing was changed.']))

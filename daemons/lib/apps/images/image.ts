@@ -8,6 +8,8 @@ export const PLATFORM: string = platformOf()
 const ID_DIGITS = 12
 const SENT = /^localhost\/([a-z0-9][a-z0-9_-]*)\/[a-z0-9][a-z0-9._-]*:([0-9a-f]{12})$/
 const REASON_LENGTH_MAX = 500
+const VERSION_LABELS = ['org.opencontainers.image.version', 'org.label-schema.version', 'version']
+const MAJOR_LENGTH_MAX = 60
 
 /** Its times are in nanoseconds. One that is 0 or absent comes from the image, else from Docker. */
 export interface HealthCheck {
@@ -23,6 +25,7 @@ export interface ImageConfig {
   Config: {
     Volumes?: Record<string, unknown> | null
     User?: string
+    Env?: string[] | null
     Labels?: Record<string, string> | null
     Healthcheck?: HealthCheck | null
   } | null
@@ -65,6 +68,18 @@ export function factsOf(
     hasHealthCheck: (check?.Test?.[0] ?? 'NONE') !== 'NONE',
     startPeriodMs: Math.ceil((check?.StartPeriod ?? 0) / 1e6),
   }
+}
+
+/** `majorsOf` returns an image's variables that end in `_MAJOR`, and the first number of its version label. */
+export function majorsOf({ Config }: ImageConfig): Record<string, string> {
+  const variables = (Config?.Env ?? []).flatMap(pair => {
+    const [, name, value] = /^(\w+_MAJOR)=(.*)$/s.exec(pair) ?? []
+    return name === undefined ? [] : [[name, value!].map(text => printable(text.slice(0, MAJOR_LENGTH_MAX)))]
+  })
+  const label = VERSION_LABELS.map(name => Config?.Labels?.[name]).find(Boolean) ?? ''
+  // The digits of a commit's hash are no version.
+  const [number] = /\d{1,20}/.exec(label.replaceAll(/\b(?=\d*[a-f])[0-9a-f]{7,}\b/g, '')) ?? []
+  return { ...Object.fromEntries(variables), ...(number && { 'the version label': number }) }
 }
 
 /** `reasonOf` makes one line of Docker's words. */

@@ -5,6 +5,7 @@ import type { Firewalls } from '../access/reach.ts'
 import { scheduleText } from '../jobs/status.ts'
 import type { Job, Revision, Service } from '../revision.ts'
 import type { Change } from '../shapes.ts'
+import { askingChanges, markText } from './auto-update.ts'
 import { entranceChanges } from './ingress.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -49,7 +50,7 @@ export function changesBetween(
   }
   for (const { name, data } of before.values())
     changes.push({ sign: '-', name, detail: data.length === 0 ? '' : `its data stays: ${listed(data)}` })
-  return [...changes, ...entranceChanges(old, next, firewalls)]
+  return [...changes, ...entranceChanges(old, next, firewalls), ...askingChanges(old, next)]
 }
 
 function inOrder(services: readonly Service[]): Service[] {
@@ -66,13 +67,14 @@ function inOrder(services: readonly Service[]): Service[] {
   return ordered
 }
 
-function added({ image, kind, count, data, stepOf }: Service, job: Job | undefined): string {
+function added({ image, kind, count, data, stepOf, autoUpdate }: Service, job: Job | undefined): string {
   const parts = [imageText(image)]
   if (job !== undefined) parts.push(jobChange(undefined, job))
   else if (stepOf !== undefined) parts.push(`runs before ${stepOf} starts`)
   else if (kind !== 'service') parts.push(kind === 'job' ? 'a job' : 'on every machine')
   if (count !== 1 && job === undefined) parts.push(`${count} instances`)
   if (data.length > 0 && stepOf === undefined) parts.push(`with its data: ${listed(data)}`)
+  if (autoUpdate !== undefined) parts.push(markText(autoUpdate))
   return parts.join(', ')
 }
 
@@ -101,6 +103,7 @@ function changed(was: Service, now: Service, isTouched: boolean, job: Job | unde
   if (was.monitorMs !== now.monitorMs) parts.push('deploy.update_config.monitor')
   if (was.parallelism !== now.parallelism) parts.push('deploy.update_config.parallelism')
   if (was.stopsEach !== now.stopsEach) parts.push('deploy.update_config.order')
+  if (markText(was.autoUpdate) !== markText(now.autoUpdate)) parts.push(markText(now.autoUpdate))
   const stopsFirst = now.stopsFirst || was.stopsFirst
   if (isNew && stopsFirst !== '' && now.kind !== 'job') parts.push(`stops first: ${stopsFirst}`)
   return parts.join('; ')

@@ -113,7 +113,7 @@ export function planOf(request: DeployBody, cluster: Cluster, images: Images): P
     index: app?.index ?? 0,
     images,
     unsent: {},
-    knownChoices: ['trustedProxies', 'hasAccessLog', 'tags'] as const,
+    knownChoices: ['trustedProxies', 'hasAccessLog', 'tags', 'autoUpdate'] as const,
     knowsFirewall: true,
     knowsFileRoutes: true,
     knowsJobs: true,

@@ -172,7 +172,7 @@ export function planRedeploy(
 }
 
 function checkImage(
-  { name: service, image, container }: Service,
+  { name: service, image, container, autoUpdate }: Service,
   name: string,
   facts: ImageFacts,
   isRestricted: boolean,
@@ -190,6 +190,8 @@ function checkImage(
     )
   if (image.facts?.hasHealthCheck && !facts.hasHealthCheck && container.Healthcheck === undefined)
     report.note(`${service} loses its health check, since ${name} has none`)
+  if (autoUpdate?.mode === 'update' && name.includes('@') && !image.name.includes('@'))
+    report.note(`${service} gets no automatic update while it is pinned to a digest`)
   if (isSameImage(image, facts)) return
   // Docker gives a container the labels of its image, and `orlop.trusted` opens the cluster's ports to it.
   if (!isRestricted)

@@ -8,6 +8,7 @@ import { instanceOf } from '../names.ts'
 import { keyOf, type Revision } from '../revision.ts'
 import { checkRollback } from './data.ts'
 import { spareOf } from './healing.ts'
+import { withTried } from './tried.ts'
 import { type AppState, type FleetView, namesOf, stateOf, unitsByService } from './view.ts'
 
 const NO_HEAD: Head = {
@@ -83,11 +84,14 @@ export function headForDeploy(
   const { failure, point, earlierPoint: earliest, ...head } = settled(app?.head ?? NO_HEAD)
   // An older appd leaves it in the head of an app that it undeploys.
   if (head.phase === 'removed') delete head.maintenance
+  // While a person's own revision runs, their earlier one has no claim to be kept.
+  if (!app?.revisions.get(head.good)?.deployed?.isAutomatic && head.good !== 0) delete head.byHand
+  if (head.phase === 'removed') delete head.byHand
   const earlierPoint = failure && (earliest ?? (failure.mayHaveChangedData ? point : undefined))
   const isSent = (path: string): boolean =>
     revision.services.some(({ files }) => files?.some(({ source }) => source === path))
   return {
-    ...withMounts(head, app),
+    ...withTried(withMounts(head, app), app, revision),
     dataPaths: head.dataPaths.filter(path => !isSent(path)),
     phase: 'preparing',
     target: revision.number,

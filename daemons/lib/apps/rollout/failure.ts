@@ -115,8 +115,10 @@ export function failing(
 ): Decision {
   const { head } = app
   const target = app.revisions.get(head.target)
+  // An automatic update has a point just if its services can reach data, if only through others.
+  const reachesData = target?.deployed?.isAutomatic === true && head.point !== undefined
   const hasWritten = (target === undefined ? [] : newUnits(app, target, view)).some(
-    ({ version }) => version.kind === 'job' || version.data.length > 0,
+    ({ version }) => reachesData || version.kind === 'job' || version.data.length > 0,
   )
   const mayHaveChangedData = head.phase !== 'preparing' && (hasWritten || head.jobsDone.length > 0)
   const failure = {

@@ -3,6 +3,7 @@ import { printable } from '../../printable.ts'
 import { readCertificate } from '../ingress/pem.ts'
 import { normalFrom, routeKey } from '../ingress/spelling.ts'
 import { readTrustedProxies } from '../ingress/trusted.ts'
+import { isServiceName } from '../names.ts'
 import type { ChoiceChanges } from '../project.ts'
 import type { Choices, ProxyChoices } from '../revision.ts'
 import { isMapping } from './field.ts'
@@ -51,7 +52,9 @@ export function applyChoices(old: Choices, changes: ChoiceChanges): Choices {
     pemOf,
     HOSTS,
   )
+  const autoUpdate = changes.autoUpdate === undefined ? old.autoUpdate : autoUpdateOf(changes.autoUpdate)
   return {
+    ...(autoUpdate && { autoUpdate }),
     ...(acme !== '' && { acme }),
     ...(Object.keys(certificates).length > 0 && { certificates }),
     ...proxyChoices(old, changes),
@@ -66,6 +69,17 @@ function proxyChoices(old: ProxyChoices, changes: ProxyChoices): ProxyChoices {
   const hasAccessLog = changes.hasAccessLog ?? old.hasAccessLog ?? false
   if (typeof hasAccessLog !== 'boolean') throw new UserError('invalid --access-log; write true or false')
   return { ...(trustedProxies.length > 0 && { trustedProxies }), ...(hasAccessLog && { hasAccessLog }) }
+}
+
+function autoUpdateOf(words: unknown): Choices['autoUpdate'] {
+  const hint = 'write SERVICE,SERVICE, or all, or off'
+  if (!Array.isArray(words) || !words.every(word => typeof word === 'string' && isServiceName(word)))
+    throw new UserError('invalid --auto-update', hint)
+  const names = [...new Set<string>(words)].sort()
+  const whole = names.find(word => word === 'all' || word === 'off')
+  if (whole !== undefined && names.length > 1)
+    throw new UserError(`--auto-update ${whole} stands alone`, hint)
+  return whole ?? (names.length === 0 ? undefined : names)
 }
 
 function pemOf(text: string, host: string): string {

@@ -5,6 +5,7 @@ import { isAppName, isServiceName, NAME_BYTES_MAX, SERVICE_BYTES_MAX } from '../
 import type { TranslateInput, Translation } from '../project.ts'
 import { keyOf, type Revision } from '../revision.ts'
 import { kindsOf, settleArch } from './architecture.ts'
+import { withAutoUpdates } from './auto-update.ts'
 import { checkBinds } from './binds.ts'
 import { containersOf } from './containers.ts'
 import { type Context, type Draft, newDraft } from './draft.ts'
@@ -79,7 +80,7 @@ function revisionOf(input: TranslateInput, report: Report): Revision | undefined
   noteDockerNames([...drafts.values()])
   const names = [...drafts.keys()]
   const read = [...drafts.values()].map((draft, at) => serviceOf(draft, networks[at]!, routes, names))
-  const services = withStepsTogether(read, number)
+  const services = withAutoUpdates(withStepsTogether(read, number), drafts, context)
   const data = [...context.data.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
   const sources = data.flatMap(datum => (datum.kind === 'volume' ? [] : datum.source))
   for (const path of choices.data)

@@ -1,0 +1,40 @@
+import { normalName, parseReference } from '../images/reference.ts'
+import type { AutoUpdate, Image, Revision } from '../revision.ts'
+import { shortHash } from '../rollout/tried.ts'
+import type { AppState } from '../rollout/view.ts'
+
+/** `Use` is a tag that an app runs, with all its services that have it. */
+export interface Use {
+  app: AppState
+  running: Revision
+  /** Its `normalName`. */
+  name: string
+  services: string[]
+  image: Image
+  /** The running one, cut by `shortHash`. */
+  digest: string
+  /** When the tag had that digest; 0 if an older release has pulled it. */
+  pulledAt: number
+  mark: AutoUpdate | undefined
+}
+
+/** `usesOf` returns the tags of an app's running revision. A sent or pinned image has none that could move. */
+export function usesOf(app: AppState): Use[] {
+  const running = app.revisions.get(app.head.good)
+  if (running === undefined || app.head.phase === 'removing' || running.choices.autoUpdate === 'off')
+    return []
+  const pulled = running.services.filter(
+    ({ image }) => !image.isSent && !image.name.includes('@') && image.reference.includes('@'),
+  )
+  return [...Map.groupBy(pulled, ({ image }) => normalName(image.name))].map(([name, group]) => {
+    const { image, autoUpdate } = group[0]!
+    return {
+      ...{ app, running, name, image },
+      services: group.map(service => service.name),
+      digest: shortHash(parseReference(image.reference).digest),
+      pulledAt: (image.facts as { pulledAt?: number } | undefined)?.pulledAt ?? 0,
+      // A redeploy can give a marked service the tag of one that is not, and those then change together.
+      mark: group.every(one => one.autoUpdate?.mode === autoUpdate?.mode) ? autoUpdate : undefined,
+    }
+  })
+}
