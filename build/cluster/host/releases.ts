@@ -55,8 +55,6 @@ export interface MakeWish {
   packages?: Job['packages']
   /** Versions that are taken, besides those of the releases here. */
   taken?: readonly string[]
-  /** Makes a release even if the last one has the same system. Machines do not try a version twice. */
-  isAnew?: boolean
   /** Gets the build's warnings, once: also if there are none, or the system is the same. */
   onWarnings?: (warnings: Warning[]) => void
 }
@@ -139,7 +137,7 @@ export class Releases {
    */
   async make(
     builder: Builder,
-    { isQuick, packages = {}, taken = [], isAnew, onWarnings }: MakeWish,
+    { isQuick, packages = {}, taken = [], onWarnings }: MakeWish,
   ): Promise<string> {
     const publisher = await this.unlock()
     await this.dropDraft()
@@ -150,7 +148,6 @@ export class Releases {
     const contents = await this.contentsOf(before)
     // A release that is lost may be above the last one here, which machines would then never take.
     const last = before &&
-      !isAnew &&
       before === highest && { version: before, system: await systemIn(this.#kit(before)), contents }
     const wish =
       'contents' in packages ? packages : { baseline: contents, isFirst: highest === undefined, ...packages }

@@ -2,6 +2,7 @@
 
 import { listed } from '#lib/fixes/judge.ts'
 import { FIXES_MAX, type Held, type HoldCause, type Report } from '#lib/fixes/report.ts'
+import { archOf } from '../../deb/lock.ts'
 import { type Contents, sourceNameOf } from '../../refresh/compare.ts'
 import type { Hold } from '../../refresh/hold.ts'
 import type { Warning } from '../../refresh/warnings.ts'
@@ -52,7 +53,7 @@ function warningsOnHeld(held: readonly Held[]): Warning[] {
 /** `warningsOnUnknown` tells of names under `hold:` that hold nothing, since the owner relies on them. */
 export function warningsOnUnknown(names: readonly string[], { lock }: Contents): Warning[] {
   const known = new Set(['node', ...lock.packages.flatMap(item => [item.name, sourceNameOf(item)])])
-  const kernel = `linux-image-${lock.architecture ?? 'amd64'}`
+  const kernel = `linux-image-${archOf(lock)}`
   const unknown = names.filter(name => !known.has(name) && name !== kernel)
   if (unknown.length === 0) return []
   const what = `"hold" in cluster.yml names ${listed(unknown.slice(0, SOURCES_SHOWN_MAX), unknown.length)}, which the image lacks`

@@ -49,6 +49,7 @@ export function retryOf({ stamp, retry = 'tested' }: Order, memory: Memory): Non
   return [memory.stamp, memory.retried].includes(stamp) ? 'none' : retry
 }
 
+/** `afterRetry` drops the findings that a person wants tried again. */
 export function afterRetry(findings: Findings, retry: Order['retry']): Findings {
   return retry === 'all' ? NO_FINDINGS : retry === 'tested' ? withoutPlace(findings, 'builder') : findings
 }

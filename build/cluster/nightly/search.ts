@@ -53,7 +53,7 @@ const FAILED: Record<Failure['cause'], string> = {
   back: 'was taken back',
 }
 
-export function placeOf({ cause }: Pick<Failure, 'cause'>): Place {
+function placeOf({ cause }: Pick<Failure, 'cause'>): Place {
   return cause === 'build' || cause === 'rehearsal' ? 'builder' : 'machines'
 }
 
@@ -140,6 +140,7 @@ export function withoutPlace({ verdicts, searches }: Findings, place: Place): Fi
   return { verdicts: verdicts.filter(isOther), searches: searches.filter(isOther) }
 }
 
+/** `searchAt` returns the search that is under way there, if any. */
 export function searchAt({ searches }: Findings, place: Place): Search | undefined {
   return searches.find(search => placeOf(search) === place)
 }

@@ -26,6 +26,7 @@ import {
 /** `Failed` is a release that has failed on the builder. */
 export type Failed = Pick<Failure, 'detail'> & { cause: 'build' | 'rehearsal' }
 
+/** `Holds` decides what each release of a run leaves out. */
 export class Holds {
   readonly #order: Order
   readonly #memory: Memory
@@ -36,7 +37,7 @@ export class Holds {
   #proven: Contents | undefined
   /** A failure with a new Orlop or folder. It counts against its uploads only if a release without them passes. */
   #unconfirmed: { failure: Failure; inputs: string; line: string } | undefined
-  /** A person wants a halted release again, which then needs another version. */
+  /** A person wants a halted release again, which needs another version, since machines try none twice. */
   needsNewVersion = false
 
   constructor(order: Order, memory: Memory, fixes: readonly Change[], note: (line: string) => void) {

@@ -1,21 +1,19 @@
 // One nightly run: docs/builder.md, "A night". Each step may be cut off, and the next run goes on from what it finds.
 
-import { describeFailure, errorCode, UserError } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
 import { type Report, type Step, WARNINGS_MAX } from '#lib/fixes/report.ts'
 import { type Contents, inputsOf } from '../../../refresh/compare.ts'
 import { type Look, type LookWish, lookLines } from '../../../refresh/host/look.ts'
 import type { Cast, Rehearsal } from '../../../refresh/host/rehearse.ts'
 import { isStale } from '../../../refresh/warnings.ts'
-import { isFuture } from '../../../release/clock.ts'
-import { timeText } from '../../../release/time.ts'
 import { FAILURE } from '../../builder/job.ts'
 import { gigabytes } from '../../disks.ts'
 import { BuildError, type Builder } from '../../host/builders.ts'
 import type { MakeWish, Releases } from '../../host/releases.ts'
 import { firstReport, memoryOfOrlop, type Order, recipeOf } from '../../order.ts'
+import { nextVersion } from '../../versions.ts'
 import {
   bounded,
-  doubtsClock,
   type Fleet,
   lossOf,
   type Memory,
@@ -29,6 +27,7 @@ import {
 } from '../decide.ts'
 import { warningsOnUnknown, whyLostHold, withHeld } from '../held.ts'
 import { type Failed, Holds } from './holds.ts'
+import { lookAndSign, sign } from './sign.ts'
 
 /** `Works` is all that a run uses. */
 export interface Works {
@@ -91,17 +90,6 @@ export async function runNight(order: Order, works: Works): Promise<Outcome> {
     await makeRoom(works, LOOK_BYTES_MIN).catch(cause => works.note(`The cache stays: ${cause}`))
     return await night.end(describeFailure(error) ?? String(error))
   }
-}
-
-async function sign({ releases, emptyCache }: Works): Promise<'signed' | 'doubtful'> {
-  await releases.dropDraft()
-  if (doubtsClock(await releases.channel(), Date.now())) return 'doubtful'
-  await releases.prolong().catch(async (error: unknown) => {
-    if (errorCode(error) !== 'ENOSPC') throw error
-    await emptyCache()
-    await releases.prolong()
-  })
-  return 'signed'
 }
 
 /** `makeRoom` empties the cache if less is free. It returns the bytes that are free then. */
@@ -262,20 +250,7 @@ class Night {
         Date.now() - (this.#report.failure?.since ?? Infinity) > SYNC_MS_MAX ||
         (this.#report.held ?? []).some(({ cause }) => cause === 'files'),
     }
-    if (!doubtsClock) return await releases.look(builder, wish)
-    const { created } = (await releases.channel())!
-    const doubt = (why: string) =>
-      new UserError(
-        `the clock says ${timeText(Date.now())}, the channel was signed on ${created}, and ${why}`,
-      )
-    const look = await releases.look(builder, wish).catch((error: unknown) => {
-      throw doubt(`the mirror does not confirm the date: ${describeFailure(error) ?? error}`)
-    })
-    const indexMs = look.contents.lock.date * 1000
-    if (isStale(look.contents, Date.now()) || isFuture(indexMs, Date.now()))
-      throw doubt(`Debian's index is of ${timeText(indexMs)}; set the clock`)
-    await releases.prolong(true)
-    return look
+    return await (doubtsClock ? lookAndSign(this.#works, wish) : releases.look(builder, wish))
   }
 
   /** Returns how the release has failed, if a package may be to blame. */
@@ -289,10 +264,12 @@ class Night {
     await this.#enter('build')
     const offered = await releases.offered()
     const taken = [...running, ...(this.#report.release ? [this.#report.release.version] : [])]
+    // Above a version that is not here, a release is made even of the same system.
+    if (this.#holds.needsNewVersion) taken.push(nextVersion(offered.at(-1), Date.now()))
     let warnings: Report['warnings'] = []
     const wish: MakeWish = { isQuick, packages: look, taken, onWarnings: found => (warnings = found) }
     try {
-      const version = await releases.make(builder, { ...wish, isAnew: this.#holds.needsNewVersion })
+      const version = await releases.make(builder, wish)
       if (offered.includes(version)) note(`The system is still that of ${version}.`)
       else {
         const verdict = await this.#rehearse(version, baseline, look)
