@@ -50,6 +50,9 @@ t.test('cluster.yml is read as it was written, and keeps its comments', async t 
   const changed = encodeSettings({ ...SETTINGS, machines: [ONE] }, text)
   t.match(changed, /# quiet hours.*# private/s)
   t.strictSame(decodeSettings(changed, 'f').machines, [ONE])
+  const held = `${text}hold: [linux] # since May\n`
+  t.strictSame(decodeSettings(encodeSettings(decodeSettings(held, 'f'), held), 'f').hold, ['linux'])
+  t.strictSame(decodeSettings(`${text}hold:\n`, 'f'), SETTINGS)
   const spoiled = [
     ['root@one', '-oProxyCommand=x', /"machines\.core-01\.ssh" must be/],
     ['core-02:', 'Core_2:', /the machine 'Core_2' must have lower-case/],
@@ -57,6 +60,8 @@ t.test('cluster.yml is read as it was written, and keeps its comments', async t 
     ['172.16.0.2', '10.0.0.1', /two machines have the address/],
     ['03:00-06:00', '03:00-03:00', /"window" must be/],
     ['server: core-01', 'server: core-09', /"update-server" must name/],
+    ['variant:', 'hold: [linux=6.12]\nvariant:', /"hold" has 'linux=6.12'; it takes names/],
+    ['variant:', 'hold: linux\nvariant:', /"hold" must be a list/],
     ['variant:', 'varient:', /"variant" is missing/],
     ['format: 1', 'format: 2', /needs a newer Orlop/],
     ['builder: cluster', 'builder: there', /"builder" must be cluster or here/],

@@ -168,3 +168,34 @@ t.test('the commands of release 9600a615 refuse by themselves', { skip: released
       )
     })
 })
+
+t.test(
+  'a builder whose Orlop would ignore "hold" gets one that knows it, and only a run ends holds',
+  async t => {
+    const { world, as, edit, stored } = await clusterOf(t)
+    const {
+      orlop: { knowsHold: _, ...orlop },
+      ...order
+    } = stored(1, ORDER)
+    world.at(1).files.set(ORDER, JSON.stringify({ ...order, orlop }))
+    await edit('window:', 'hold: [linux]\nwindow:')
+    await apply(await as(3), SURE)
+    t.match(
+      world.printed.join('\n'),
+      `core-01 gets this computer's Orlop, because its own does not know "hold".`,
+    )
+    t.match(stored(1, ORDER), { hold: ['linux'], retry: 'none', orlop: { knowsHold: true, commit: /^3/ } })
+    await edit('hold: [linux]', 'hold: []')
+    await apply(await as(3), SURE)
+    t.equal(stored(1, ORDER).hold, undefined)
+    for (const [retriesAll, retry] of [
+      [false, 'tested'],
+      [true, 'all'],
+    ]) {
+      await settleBuilder(await as(3), await survey(await as(3)), {
+        run: { skipsRehearsal: false, retriesAll },
+      })
+      t.equal(stored(1, ORDER).retry, retry)
+    }
+  },
+)

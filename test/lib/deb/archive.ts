@@ -105,7 +105,8 @@ async function publishOffer(
     const [version, depends] = typeof value === 'string' ? [value] : value
     // The look for fixes wants this program among the tools, though it never runs it for packages as small as these.
     const items = [{ name: name === 'xz' ? './usr/bin/xz' : `./${name}`, content: version }]
-    const bytes = await makeDeb({ name, items, compression: 'none' })
+    const control = `Package: ${name}\nVersion: ${version}\nArchitecture: amd64\nDepends: ${depends ?? ''}\n`
+    const bytes = await makeDeb({ name, items, control, compression: 'none' })
     const path = `pool/${suite === 'trixie-security' ? 'updates/' : ''}main/${name[0]}/${name}/${name}_${version}_amd64.deb`
     const fields = { Filename: path, Size: String(bytes.length), SHA256: lockedAs(name, bytes).sha256 }
     stanzas.push(stanza(name, version, depends === undefined ? fields : { ...fields, Depends: depends }))

@@ -11,6 +11,7 @@ import { DNS_LOSSES } from '../../planted/losses-dns.ts'
 import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { FAILOVER_LOSSES } from '../../planted/losses-failover.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
+import { HOLDS_LOSSES } from '../../planted/losses-holds.ts'
 import { JOBS_LOSSES } from '../../planted/losses-jobs.ts'
 import { PLANS_LOSSES } from '../../planted/losses-plans.ts'
 import { RESTART_LOSSES } from '../../planted/losses-restart.ts'
@@ -44,6 +45,7 @@ export const LOSSES: readonly Mistake[] = [
   ...RESTART_LOSSES,
   ...FAILOVER_LOSSES,
   ...DNS_LOSSES,
+  ...HOLDS_LOSSES,
   ...JOBS_LOSSES,
 ]
 

@@ -1,13 +1,15 @@
 // An error of etcd or of the update server must never look like an empty answer, by which releases would count as unused.
 
 import { once } from 'node:events'
+import { symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { reportWith } from '../../../../test/lib/fixes.ts'
-import { worksFor } from './works.ts'
+import { Builder, openPlace } from '../../../../test/lib/servers/builder.ts'
+import { keptFor, worksFor } from './works.ts'
 
 /** @param answer returns the status and the body for a path */
 async function worksWith(t, answer) {
@@ -58,4 +60,25 @@ for (const [name, refusal] of Object.entries({
 t.test('only a key that etcd lacks is a first run', async t => {
   const { works } = await worksWith(t, () => [404, { errorCode: 100 }])
   t.equal(await works.readReport(), undefined)
+})
+
+t.test('the packages of each release stay in the cache, and all do if a release cannot be read', async t => {
+  const place = await openPlace(t)
+  const { releases, debian, path } = new Builder(place, Date.now())
+  const hashes = new Set()
+  let version = ''
+  for (const source of ['sudo', 'linux']) {
+    debian.upload(source, 0, false)
+    version = await releases.make(debian.builder, { isQuick: true })
+    await releases.offer()
+    for (const { sha256 } of (await releases.contentsOf(version)).lock.packages) hashes.add(sha256)
+  }
+  const before = process.cwd()
+  await symlink(place.keys, join(path, 'keys'))
+  process.chdir(path)
+  t.teardown(() => process.chdir(before))
+  const order = { id: '', keys: place.keys, releases: path }
+  t.strictSame([await keptFor(order, silent), hashes.size], [{ keptDownloads: hashes }, 6])
+  await writeFile(join(path, 'release/amd64', version, 'contents.json'), '{')
+  t.strictSame(await keptFor(order, silent), { keepsDownloads: true })
 })
