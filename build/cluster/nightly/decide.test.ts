@@ -4,7 +4,7 @@ import t from 'tap'
 import { useEnvironment } from '../../../test/lib/environment.ts'
 import { fixOf, NOW, reportWith } from '../../../test/lib/fixes.ts'
 import { startOf } from '../order.ts'
-import { nextFixes, spentOf, targetOf } from './decide.ts'
+import { baselineOf, nextFixes, spentOf, targetOf } from './decide.ts'
 import { withCache } from './host/cache.ts'
 
 const VERSIONS = ['1.0.1', '1.0.2', '1.0.3', '1.0.4', '1.0.5', '1.0.6']
@@ -14,6 +14,14 @@ t.test('a release is deleted only if no machine is known to need it', async t =>
   t.strictSame(spentOf(VERSIONS, { running: ['1.0.2', '1.0.6'] }), ['1.0.1', '1.0.3'])
   const rollout = { version: '1.0.1', before: '1.0.3', state: 'running', isBack: true }
   t.strictSame(spentOf(VERSIONS, { running: ['1.0.6'], rollout }), ['1.0.2'])
+})
+
+t.test('the release that has passed its first stage stays, and is followed after a halt', async t => {
+  const fleet = {
+    running: ['1.0.1', '1.0.1', '1.0.2'],
+    rollout: { version: '1.0.6', state: 'halted', before: '1.0.1', passed: '1.0.3' },
+  }
+  t.strictSame([spentOf(VERSIONS, fleet), baselineOf(VERSIONS, fleet)], [[], '1.0.3'])
 })
 
 t.test("a roll-out is never started against a halt or a person's decision", async t => {

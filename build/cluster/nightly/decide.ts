@@ -25,7 +25,7 @@ import { commonVersion, spentVersions } from '../versions.ts'
 export interface Fleet {
   running: string[]
   rollout:
-    | (Pick<Rollout, 'version' | 'state' | 'isBack' | 'before' | 'why' | 'mayResume'> &
+    | (Pick<Rollout, 'version' | 'state' | 'isBack' | 'before' | 'passed' | 'why' | 'mayResume'> &
         Partial<Pick<Rollout, 'startedAt' | 'failed'>>)
     | undefined
 }
@@ -137,20 +137,21 @@ export function doubtsClock(
   )
 }
 
-/** `baselineOf` returns the release that the next one follows on the machines. They never get one that was stopped. */
+/** `baselineOf` returns the release that the next one follows on the machines. They never get one that was stopped, and
+ * after a halt they go on to the last one that has passed its first stage. */
 export function baselineOf(offered: readonly string[], { rollout, running }: Fleet): string | undefined {
   const usual = commonVersion(running)
   const kept = rollout?.isBack
     ? rollout.version
     : rollout?.state === 'halted'
-      ? (rollout.before ?? usual)
+      ? (rollout.passed ?? rollout.before ?? usual)
       : ''
   return kept && offered.includes(kept) ? kept : offered.at(-1)
 }
 
 /** `spentOf` returns the releases to delete. A server that knows no machine yet says nothing about what they run. */
 export function spentOf(versions: readonly string[], { rollout, running }: Fleet): string[] {
-  const needed = [...running, rollout?.version ?? '', rollout?.before ?? '']
+  const needed = [...running, rollout?.version ?? '', rollout?.before ?? '', rollout?.passed ?? '']
   return running.length === 0 ? [] : spentVersions(versions, needed)
 }
 
