@@ -53,7 +53,7 @@ export type Memory = Partial<{
   /** The `Findings` of search.ts, as JSON, and the stamp for which `retry` of the order was obeyed. */
   findings: string
   retried: string
-  /** The mark of the last stopped roll-out that the builder has learned from, its release, and the good one before. */
+  /** The mark of the last stopped roll-out that the builder has learned from, the newest release then, and the last good one. */
   stop: string
   stopped: string
   good: string

@@ -274,3 +274,20 @@ t.test('the alert of an overdue fix names a window that is too short', async t =
     /is not installed yet\. The reboot window Sun 03:00-03:15 is too short/,
   )
 })
+
+t.test(
+  'a release that was taken back is no baseline, though machines still run it when the next one halts',
+  async t => {
+    const { one, upload, day, state, back } = await open({ rehearses: false })
+    upload('linux')
+    await day()
+    const { running } = one.fleet
+    back()
+    one.fleet.running = running
+    upload('sudo', { isBroken: true })
+    await day()
+    upload('glibc')
+    await day()
+    t.strictSame(await state(), ['glibc 3', 'linux: back, sudo: rollout'])
+  },
+)

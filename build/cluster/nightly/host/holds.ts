@@ -67,10 +67,13 @@ export class Holds {
     const stop = stopOf(fleet, here, memory)
     if (stop !== undefined && stop.mark !== memory.stop) {
       const good = baselineOf(
-        here.filter(one => one !== stop.release),
+        here.filter(one => one !== stop.release && !this.isStopped(one)),
         fleet,
       )
       this.#learnStop(stop, good, await releases.contentsOf(good), await releases.contentsOf(stop.release))
+      // A release that was made before the stop has the same bad part.
+      Object.assign(memory, { stop: stop.mark, stopped: here.at(-1) ?? stop.release, good: good ?? '0.0.0' })
+      delete memory.pending
     }
     const retry = retryOf(this.#order, memory)
     this.#findings = afterRetry(this.#findings, retry)
@@ -78,13 +81,13 @@ export class Holds {
     if (retry !== 'none' || this.hasNewRecipe) delete memory.blocked
     this.needsNewVersion = retry === 'all' && fleet.rollout?.state === 'halted'
     // A person has rolled it out again, or the update server has found that its machines were only silent.
-    if (stop === undefined && fleet.rollout?.version === memory.stopped) {
+    if (stop === undefined && fleet.rollout !== undefined && this.isStopped(fleet.rollout.version)) {
       delete memory.stopped
       delete memory.blocked
     }
     if (this.#findings.verdicts.length + this.#findings.searches.length === 0) return
     const usual = stop === undefined ? commonVersion(fleet.running) : this.baselineOf(here, fleet, false)
-    const proven = await releases.contentsOf(usual === memory.stopped ? undefined : usual)
+    const proven = await releases.contentsOf(usual && this.isStopped(usual) ? undefined : usual)
     const isProven = (upload: Suspect) => proven !== undefined && hasMoved(proven, upload)
     this.#proven = proven
     this.#findings = withoutLapsed(afterPass(this.#findings, 'machines', isProven), isProven, Date.now())
@@ -92,15 +95,19 @@ export class Holds {
 
   /** Returns the release that the next one follows. A new update server does not know which one was stopped. */
   baselineOf(here: readonly string[], fleet: Fleet, takesPending = true): string | undefined {
-    const { pending, stopped, good = stopped } = this.#memory
-    // The releases between the two may have the bad part as well.
-    const isStopped = (one: string) =>
-      one === stopped ||
-      (stopped !== undefined && compareVersions(one, good!) > 0 && compareVersions(one, stopped) < 0)
+    const { pending } = this.#memory
     if (takesPending && pending !== undefined && here.includes(pending)) return pending
     return baselineOf(
-      here.filter(one => one !== pending && !isStopped(one)),
+      here.filter(one => one !== pending && !this.isStopped(one)),
       fleet,
+    )
+  }
+
+  /** Whether a release may have the bad part of the last stopped roll-out. */
+  isStopped(version: string): boolean {
+    const { good, stopped } = this.#memory
+    return (
+      stopped !== undefined && compareVersions(version, good!) > 0 && compareVersions(version, stopped) <= 0
     )
   }
 
@@ -163,11 +170,8 @@ export class Holds {
     good: Contents | undefined,
     bad: Contents | undefined,
   ): void {
-    const { mark, release, cause, detail } = stop
+    const { release, cause, detail } = stop
     const memory = this.#memory
-    Object.assign(memory, { stop: mark, stopped: release, good: goodVersion ?? release })
-    // That release was made before the stop, and has the same bad part.
-    delete memory.pending
     const uploads = good && bad ? uploadsIn(bad, good).filter(({ isTool }) => !isTool) : []
     const counted = uploads.map(one => ({ ...one, cveCount: cveCountOf(one.source, this.#fixes) }))
     const next = afterFailure(this.#findings, { cause, detail, at: Date.now(), uploads: counted })

@@ -233,7 +233,7 @@ class Night {
     const offered = await releases.offered()
     if (this.#holds.hasNewStop(fleet, offered)) return
     const target = targetOf(this.#memory, offered, fleet)
-    if (target !== undefined && target !== this.#memory.stopped) {
+    if (target !== undefined && !this.#holds.isStopped(target)) {
       await rollOut(target)
       note(`The roll-out of ${target} has begun.`)
     }
