@@ -267,7 +267,16 @@ export const ON_MACHINES: readonly Listed[] = [
     of: [...SLOTS, 'daemons/locksmith'],
   },
   { path: 'test/vm/released-update.test.ts', needs: 'machine', tier: 'long', seconds: 450, of: SLOTS },
-  { path: 'test/vm/runc-fallback.test.ts', needs: 'machine', tier: 'long', seconds: 600, of: IMAGE },
+  ...['runc-fallback', 'arm64/runc'].map(
+    (name): Listed => ({
+      path: `test/vm/${name}.test.ts`,
+      needs: 'machine',
+      tier: 'long',
+      seconds: 600,
+      image: 'quick',
+      of: IMAGE,
+    }),
+  ),
   { path: 'test/vm/before-updates.test.ts', needs: 'machine', tier: 'long', seconds: 1000, of: SLOTS },
   { path: 'test/vm/powercut-update.test.ts', needs: 'machine', tier: 'long', seconds: 500, of: SLOTS },
   {
