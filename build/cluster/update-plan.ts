@@ -65,6 +65,9 @@ export function updateLines(
     ...(flags.goesBack
       ? [`The machines GO BACK to ${printable(before ?? 'the release before')}.`]
       : releaseLines(settings, offer, flags)),
+    ...(flags.goesBack && offer?.rollout?.isBack
+      ? ['That was asked for before. A machine keeps only one earlier release, so --back goes no further.']
+      : []),
     ...(flags.goesBack && settings.builder === 'cluster'
       ? [
           'The builder holds the packages that the newer release has changed, until each has a higher version.',

@@ -111,7 +111,9 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   const behind = cluster.filter(({ seen }) => seen?.version !== version)
   for (const line of held) print(line)
   if (behind.length === 0)
-    return print(`All machines run ${version}${held.length === 0 ? ', which is up to date' : ''}.`)
+    return print(
+      `All machines run ${version}${held.length === 0 && !options.goesBack ? ', which is up to date' : ''}.`,
+    )
   if (!options.isNow) {
     const when = windowWords(folder.settings)
     return print(

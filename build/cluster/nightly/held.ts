@@ -4,22 +4,23 @@ import { listed } from '#lib/fixes/judge.ts'
 import { FIXES_MAX, type Held, type HoldCause, type Report } from '#lib/fixes/report.ts'
 import { archOf } from '../../deb/lock.ts'
 import { type Contents, sourceNameOf } from '../../refresh/compare.ts'
-import type { Hold } from '../../refresh/hold.ts'
+import { type Hold, ownersWishes } from '../../refresh/hold.ts'
 import type { Warning } from '../../refresh/warnings.ts'
 import { bounded, withWarnings } from './decide.ts'
 
 const SOURCES_SHOWN_MAX = 3
 const KEY_LENGTH_MAX = 100
-const RETRY = 'To try it now, run `orlop cluster update --retry`'
 /** The advice for each cause. The owner's own holds give no alert. */
 const ADVICE: Record<Exclude<HoldCause, 'owner'>, string> = {
-  withdrawn: 'The next higher version is taken',
+  withdrawn:
+    'Debian may have withdrawn the version that the machines run. If that does harm, run `orlop cluster update --back`',
   files: 'It is taken when the mirror has it',
   dependencies: 'It is taken when it fits',
   build: 'It is tried again every night',
   rehearsal: 'It is tried again every week. If it is good, run `orlop cluster update --no-rehearsal`',
-  rollout: `Its next version is taken. ${RETRY}`,
-  back: 'Next versions are taken. To get the good ones now, put the bad one under `hold:` and run `orlop cluster update --retry`',
+  rollout:
+    'A newer version is taken when it comes. To try this one again, run `orlop cluster update --retry`',
+  back: 'Each waits for a newer version. To get the good ones now, put the bad one under `hold:` in cluster.yml and run `orlop cluster update --retry`',
 }
 
 /** `withHeld` keeps the time since which a source is held, also when the mirror has a newer version or the cause changes. */
@@ -50,11 +51,22 @@ function warningsOnHeld(held: readonly Held[]): Warning[] {
   })
 }
 
+/** `ownersHolds` returns a hold for each name under `hold:` that the release has, as if the mirror had nothing newer. */
+export function ownersHolds(names: readonly string[] | undefined, { lock, node }: Contents): Hold[] {
+  const holds = ownersWishes(names).flatMap(({ source: name, cause, why }) => {
+    const wanted = name === `linux-image-${archOf(lock)}` ? 'linux' : name
+    const item = lock.packages.find(one => [one.name, sourceNameOf(one)].includes(wanted))
+    if (name === 'node') return { source: name, from: node, to: node, cause, why }
+    return item === undefined
+      ? []
+      : { source: sourceNameOf(item), from: item.version, to: item.version, cause, why }
+  })
+  return [...new Map(holds.map(hold => [hold.source, hold])).values()]
+}
+
 /** `warningsOnUnknown` tells of names under `hold:` that hold nothing, since the owner relies on them. */
-export function warningsOnUnknown(names: readonly string[], { lock }: Contents): Warning[] {
-  const known = new Set(['node', ...lock.packages.flatMap(item => [item.name, sourceNameOf(item)])])
-  const kernel = `linux-image-${archOf(lock)}`
-  const unknown = names.filter(name => !known.has(name) && name !== kernel)
+export function warningsOnUnknown(names: readonly string[], contents: Contents): Warning[] {
+  const unknown = names.filter(name => ownersHolds([name], contents).length === 0)
   if (unknown.length === 0) return []
   const what = `"hold" in cluster.yml names ${listed(unknown.slice(0, SOURCES_SHOWN_MAX), unknown.length)}, which the image lacks`
   return [

@@ -291,3 +291,37 @@ t.test(
     t.strictSame(await state(), ['glibc 3', 'linux: back, sudo: rollout'])
   },
 )
+
+t.test(
+  'an upload that waits for its window is taken out when Debian withdraws it, or the owner holds it',
+  async t => {
+    for (const cause of ['withdrawn', 'owner']) {
+      const { one, upload, day, state, command } = await open()
+      const bad = upload('openssl')
+      upload('sudo')
+      await one.night()
+      if (cause === 'withdrawn') bad.withdrawnAt = clock
+      else command('none', { hold: ['openssl'] })
+      await day()
+      await day()
+      t.strictSame(
+        [await state(), one.targets.length],
+        [['sudo 3', cause === 'owner' ? 'openssl: owner' : ''], 2],
+      )
+    }
+  },
+)
+
+t.test('a hold of what the machines run shows in status, and restarts none', async t => {
+  const { one, upload, day, back, command } = await open()
+  upload('linux')
+  await day()
+  back()
+  command('none', { hold: ['linux', 'sudo'] })
+  await day()
+  t.equal(one.targets.length, 1)
+  t.match(
+    fixesLines(one.report, one.fleet.running, clock).join('\n'),
+    /^sudo is held at 2 since .*"hold" in cluster.yml/m,
+  )
+})

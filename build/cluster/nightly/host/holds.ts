@@ -3,13 +3,14 @@
 import { UserError } from '#lib/errors.ts'
 import { compareVersions } from '../../../../update-engine/release/version.ts'
 import { type Contents, inputsOf, uploadsIn } from '../../../refresh/compare.ts'
-import { type HoldWish, ownersWishes } from '../../../refresh/hold.ts'
+import { type Hold, type HoldWish, ownersWishes } from '../../../refresh/hold.ts'
 import type { Look } from '../../../refresh/host/look.ts'
 import type { Change } from '../../../refresh/notes.ts'
 import type { Releases } from '../../host/releases.ts'
 import { type Order, recipeOf } from '../../order.ts'
 import { commonVersion } from '../../versions.ts'
 import { baselineOf, bounded, type Fleet, type Memory } from '../decide.ts'
+import { ownersHolds } from '../held.ts'
 import { afterRetry, findingsIn, hasMoved, retryOf, type Stop, stopOf } from '../recall.ts'
 import {
   afterFailure,
@@ -35,6 +36,8 @@ export class Holds {
   readonly #note: (line: string) => void
   /** The contents of the release that most machines run. */
   #proven: Contents | undefined
+  /** The release that the machines run, if the newer ones have an upload that must not reach them. */
+  #retreat: string | undefined
   /** A failure with a new Orlop or folder. It counts against its uploads only if a release without them passes. */
   #unconfirmed: { failure: Failure; inputs: string; line: string } | undefined
   /** A person wants a halted release again, which needs another version, since machines try none twice. */
@@ -64,6 +67,8 @@ export class Holds {
   async learn(fleet: Fleet, here: readonly string[], releases: Pick<Releases, 'contentsOf'>): Promise<void> {
     const memory = this.#memory
     if (!this.hasNewRecipe) memory.recipe = recipeOf(this.#order)
+    // `apply` also sends a new order for a window or a hold, which are no part of the system.
+    if (this.#order.retry === 'none' && !this.hasNewRecipe) memory.stamp = this.#order.stamp
     const stop = stopOf(fleet, here, memory)
     if (stop !== undefined && stop.mark !== memory.stop) {
       const good = baselineOf(
@@ -97,6 +102,7 @@ export class Holds {
   baselineOf(here: readonly string[], fleet: Fleet, takesPending = true): string | undefined {
     const { pending } = this.#memory
     if (takesPending && pending !== undefined && here.includes(pending)) return pending
+    if (this.#retreat !== undefined) return this.#retreat
     return baselineOf(
       here.filter(one => one !== pending && !this.isStopped(one)),
       fleet,
@@ -120,6 +126,46 @@ export class Holds {
   /** Names the packages, the Node and the order of a release. */
   inputsOf({ contents }: Look): string {
     return `${inputsOf(contents)} ${this.#order.stamp}`
+  }
+
+  /**
+   * Whether the next release must follow the one that the machines run. That is so if a release that waits for its window
+   * has an upload which Debian has since withdrawn, or the owner holds.
+   */
+  async retreats(
+    look: Look,
+    baseline: string | undefined,
+    { running }: Fleet,
+    releases: Pick<Releases, 'contentsOf'>,
+  ): Promise<boolean> {
+    const unwanted = this.holdsOf(look).filter(({ cause }) => cause === 'withdrawn' || cause === 'owner')
+    const highest = running.toSorted(compareVersions).at(-1)
+    if (unwanted.length === 0 || highest === undefined || baseline === undefined) return false
+    if (this.#retreat !== undefined || compareVersions(highest, baseline) >= 0 || this.isStopped(highest))
+      return false
+    const theirs = await releases.contentsOf(highest)
+    const coming = theirs === undefined ? [] : uploadsIn(look.contents, theirs)
+    if (!coming.some(({ source, isTool }) => !isTool && unwanted.some(one => one.source === source)))
+      return false
+    this.#retreat = highest
+    delete this.#memory.pending
+    return true
+  }
+
+  /** Whether a release must be made even of the same packages: for another Orlop or folder, or to replace one that waits. */
+  get isDue(): boolean {
+    return (
+      this.#memory.stamp !== this.#order.stamp ||
+      (this.#retreat !== undefined && this.#memory.pending === undefined)
+    )
+  }
+
+  /** Returns what a look has held, and the owner's holds that keep nothing out yet. */
+  holdsOf({ held = [], contents }: Look): Hold[] {
+    const idle = ownersHolds(this.#order.hold, contents).filter(
+      ({ source }) => !held.some(one => one.source === source),
+    )
+    return [...held, ...idle]
   }
 
   /** Whether the look would teach a search nothing, so that other holds are tried. */

@@ -175,17 +175,18 @@ class Night {
       const baseline = this.#holds.baselineOf(scene.here, scene.fleet)
       const before = await releases.contentsOf(baseline)
       const look = await this.#look(before, doubtsClock && round === 0)
+      if (await this.#holds.retreats(look, baseline, scene.fleet, releases)) continue
       await this.#record(look, baseline, scene)
       const newest = (await releases.offered()).at(-1)
       const known = [before, newest === baseline ? undefined : await releases.contentsOf(newest)]
       const isSame = known.some(one => one !== undefined && inputsOf(one) === inputsOf(look.contents))
-      const isDue = (scene.loss.length > 0 && !this.#hasPassed) || this.#memory.stamp !== this.#order.stamp
-      const isLast = round === ROUNDS_MAX
+      const isDue = (scene.loss.length > 0 && !this.#hasPassed) || this.#holds.isDue
+      const isLast = round >= ROUNDS_MAX
       if (!isLast && this.#holds.reconsiders(look)) continue
       if (isSame && !isDue && round === 0) note('Nothing has changed, so there is no release.')
       const failure = isLast || (isSame && !isDue) ? 'none' : await this.#release(look, baseline, scene.fleet)
       if (failure === 'none' || !this.#holds.goesOn(look, before, failure)) {
-        this.#report = withHeld(this.#report, look.held ?? [], Date.now())
+        this.#report = withHeld(this.#report, this.#holds.holdsOf(look), Date.now())
         return
       }
       scene.offered = await releases.offered()
