@@ -63,20 +63,7 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   needDescent(session, cluster)
   const server = needServer(session, cluster)
   const isHere = folder.settings.builder === 'here'
-  if (losesKeys(cluster, folder.settings))
-    throw new UserError('cluster.yml has removed or moved the builder', 'run `orlop cluster apply` first')
-  const [lacking] = rootless(cluster, folder.chain)
-  if (lacking !== undefined)
-    throw new UserError(`${lacking.machine.name} lacks the new root key`, 'run `orlop cluster apply` first')
-  if (folder.exposedBy !== undefined && !options.goesBack) refuse([exposedLine(folder.exposedBy)])
-  if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
-  if (options.retries && (isHere || options.goesBack))
-    throw new UserError(
-      '--retry ends the holds of a builder',
-      'it goes neither with --back nor with "builder: here"',
-    )
-  // A roll-back builds nothing, and must not wait for a mended folder.
-  if (!options.goesBack) refuse(await buildMistakes(folder, folder.settings))
+  await needFit(session, cluster, options)
   const told = await readOffer(session, server).catch((error: unknown) => {
     // A command that was cut off may have left the update server without its token, which it gets below.
     if (!(error instanceof UserError) || error instanceof Unreachable) throw error
@@ -126,6 +113,29 @@ export async function update(session: Session, options: UpdateOptions): Promise<
     if (seen !== undefined) await updateNow(session, machine, seen, version)
     else session.progress.note(`${machine.name} is unreachable, and takes ${version} when it is back.`)
   print(`The machines run ${version}.`)
+}
+
+/** @throws UserError if the flags do not fit the cluster, or the folder needs another command first */
+async function needFit(
+  { folder }: Session,
+  cluster: readonly Surveyed[],
+  options: UpdateOptions,
+): Promise<void> {
+  const isHere = folder.settings.builder === 'here'
+  if (losesKeys(cluster, folder.settings))
+    throw new UserError('cluster.yml has removed or moved the builder', 'run `orlop cluster apply` first')
+  const [lacking] = rootless(cluster, folder.chain)
+  if (lacking !== undefined)
+    throw new UserError(`${lacking.machine.name} lacks the new root key`, 'run `orlop cluster apply` first')
+  if (folder.exposedBy !== undefined && !options.goesBack) refuse([exposedLine(folder.exposedBy)])
+  if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
+  if (options.retries && (isHere || options.goesBack))
+    throw new UserError(
+      '--retry ends the holds of a builder',
+      'it goes neither with --back nor with "builder: here"',
+    )
+  // A roll-back builds nothing, and must not wait for a mended folder.
+  if (!options.goesBack) refuse(await buildMistakes(folder, folder.settings))
 }
 
 /** `needServer` returns the machine that serves the releases. @throws UserError if it does not answer */
