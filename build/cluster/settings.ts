@@ -120,7 +120,8 @@ function problemOf({ extensions, hold = [], updateServer, machines }: Settings):
   const odd = extensions.find(name => !NAME.test(name))
   if (odd !== undefined) return `"extensions" has '${odd}', which is not a valid extension name`
   const unfit = hold.find(name => !PACKAGE.test(name))
-  if (unfit !== undefined) return `"hold" has '${unfit}'; it takes names of packages without a version, such as linux`
+  if (unfit !== undefined)
+    return `"hold" has '${unfit}'; it takes names of packages without a version, such as linux`
   if (hold.length > HOLD_MAX) return `"hold" has more than ${HOLD_MAX} names`
   if (machines.length > MACHINES_MAX) return `it has more than ${MACHINES_MAX} machines`
   const twin = machines.find((one, at) => machines.findIndex(other => other.address === one.address) < at)

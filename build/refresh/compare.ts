@@ -96,7 +96,8 @@ export function uploadsBetween(before: readonly LockedPackage[], after: readonly
   const old = Map.groupBy(before, sourceNameOf)
   return [...Map.groupBy(after, sourceNameOf)].flatMap(([source, packages]) => {
     const had = old.get(source)
-    const pairs = had === undefined ? [] : pairsOf(had, packages).filter(([was, is]) => was.sha256 !== is.sha256)
+    const pairs =
+      had === undefined ? [] : pairsOf(had, packages).filter(([was, is]) => was.sha256 !== is.sha256)
     return pairs.length === 0 ? [] : { source, ...versionsOf(pairs) }
   })
 }
@@ -106,7 +107,10 @@ export function uploadsIn(after: Contents, before: Contents): (Upload & { isTool
   const shipped = new Set(packagesIn(after).map(sourceNameOf))
   const node = after.node === before.node ? [] : [{ source: 'node', from: before.node, to: after.node }]
   return [
-    ...uploadsBetween(before.lock.packages, after.lock.packages).map(one => ({ ...one, isTool: !shipped.has(one.source) })),
+    ...uploadsBetween(before.lock.packages, after.lock.packages).map(one => ({
+      ...one,
+      isTool: !shipped.has(one.source),
+    })),
     ...node.map(one => ({ ...one, isTool: false })),
   ]
 }

@@ -78,7 +78,9 @@ export async function pruneCache(cache: Cache, request: PruneRequest): Promise<P
   const pruned = whilePruning(cache.root, () => {
     const isNeeded = neededTest(entries, neededEntries(cache.root, request.holders))
     const isKept = (entry: Entry) =>
-      isNeeded(entry) || (entry.kind === DOWNLOADS && (request.keepsDownloads === true || request.keptDownloads?.has(entry.key) === true))
+      isNeeded(entry) ||
+      (entry.kind === DOWNLOADS &&
+        (request.keepsDownloads === true || request.keptDownloads?.has(entry.key) === true))
     const victims = new Set(chooseVictims(entries, request.bytesMax, isKept))
     const left = entries.filter(entry => !victims.has(entry))
     if (!request.isDryRun) {

@@ -20,7 +20,10 @@ export type Kept = Pick<PruneRequest, 'keepsDownloads' | 'keptDownloads'>
  * `withCache` keeps the builder's cache bounded and sound. The cache syncs its downloads but not the files in its folders,
  * so after a power cut an entry may have its name and not its content, and would go into a release unseen.
  */
-export async function withCache<T>(use: (cache: Cache) => Promise<T>, kept?: () => Promise<Kept>): Promise<T> {
+export async function withCache<T>(
+  use: (cache: Cache) => Promise<T>,
+  kept?: () => Promise<Kept>,
+): Promise<T> {
   const root = defaultCacheFolder()
   const mark = join(root, UNSYNCED_FILE)
   const bootId = await readFile('/proc/sys/kernel/random/boot_id', 'utf8')
