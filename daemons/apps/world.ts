@@ -3,7 +3,7 @@ import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
 import type { FailoverBody } from '#lib/apps/failover/status.ts'
 import type { Seed, Transfer } from '#lib/apps/head.ts'
 import type { JobsView } from '#lib/apps/jobs/status.ts'
-import type { Revision } from '#lib/apps/revision.ts'
+import type { ImageFacts, Revision } from '#lib/apps/revision.ts'
 import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import type { DnsBody } from '#lib/dns/shapes.ts'
 
@@ -82,8 +82,10 @@ export interface Jobs {
   onChange(listener: () => void): () => void
 }
 
-/** `AutoUpdates` is what listings need to know about newer images. */
+/** `AutoUpdates` is what listings and plans need to know about newer images. */
 export interface AutoUpdates {
+  /** Hears of a plan's pull, which may show that a newer digest has the image that runs. It never rejects. */
+  notePull(app: AppState | undefined, name: string, facts: ImageFacts): Promise<void>
   /** Reads what the leader has found out about these apps. @throws UserError */
   look(
     apps: readonly AppState[],

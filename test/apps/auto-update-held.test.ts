@@ -6,7 +6,7 @@ import { next } from '#lib/apps/rollout/next.ts'
 import { Timers } from '#lib/apps/rollout/timers.ts'
 import { statusOf } from '#lib/apps/status/status.ts'
 import { appTroubles } from '#lib/troubles/apps.ts'
-import { imageNews } from '#lib/troubles/images.ts'
+import { imageNews, imageTroubles } from '#lib/troubles/images.ts'
 import { afterLook } from '../../daemons/apps/alerts/decide.ts'
 import { NO_STATE } from '../../daemons/apps/alerts/state.ts'
 import { after, volume } from '../lib/apps/revisions.ts'
@@ -109,6 +109,8 @@ t.test(
     await move(world, 'web:1', { version: 'broken', isBroken: true })
     world.etcd.delete('/_orlop/images')
     await world.deploy({ web: MARKED, other: {} })
+    await world.redeploy({ web: 'another' })
+    await world.rollback()
     await move(world, 'web:1', { version: 'broken', isBroken: true, others: 'arm64' })
     await world.pass(8 * DAY)
     t.strictSame([world.updates.length, world.runs('web')], [1, 'first'])
@@ -182,6 +184,9 @@ t.test("a person's last revision is kept through any number of updates, and no l
   t.strictSame(kept(), [12, 14, 15, 16, 17, 18])
   await world.rollback(12)
   t.equal(world.runs('web'), '11')
+  await world.rollback(18)
+  for (const version of 'ghijk') await move(world, 'web:1', { version })
+  t.strictSame(kept(), [12, 19, 20, 21, 22, 23], 'a rollback to an automatic one does not end that')
 })
 
 t.test('an update goes no further without its point, and its failure names the restore', async t => {
@@ -205,4 +210,43 @@ t.test('an update goes no further without its point, and its failure names the r
     what: 'shop: the automatic update to revision 2 failed, rolled back to revision 1',
     why: /unless you run fleetctl restore shop 7$/,
   })
+})
+
+t.test("a person's redeploy restarts nothing for another architecture, and ends the notice", async t => {
+  const world = await openWorld(t, { web: {} })
+  world.publish('web:1', { version: 'first', others: 'arm64' })
+  world.lead({ lookMs: 6 * HOUR })
+  await world.pass(8 * DAY)
+  t.match(await world.said(), 'newer image')
+  await world.redeploy({ web: '1' })
+  t.strictSame([world.apps.get('shop').head.last, await world.said()], [1, ''])
+})
+
+t.test('images of one publisher and tag are held together, and a mismatch is a trouble', async t => {
+  const [ML, SERVER] = ['r.example/photos/ml:release', 'r.example/photos/server:release']
+  const outcomeOf = async (ml, server) => {
+    const world = await openWorld(t)
+    for (const name of [ML, SERVER]) world.publish(name, labelled('1.0'))
+    await world.deploy({
+      ml: { ...MARKED, image: ML },
+      server: { ...MARKED, ...DATA, image: SERVER },
+      web: MARKED,
+    })
+    world.publish(ML, ml)
+    world.publish(SERVER, server)
+    world.lead({ lookMs: HOUR })
+    await move(world, 'web:1', { version: 'second' })
+    const troubles = imageTroubles(await world.listing(), world.now).map(({ what }) => what)
+    return [...['ml', 'server', 'web'].map(name => world.runs(name)), ...troubles]
+  }
+  const broken = { ...labelled('1.1'), isBroken: true }
+  t.strictSame(await outcomeOf(labelled('1.1'), labelled('1.1')), ['1.1', '1.1', 'second'])
+  t.strictSame(await outcomeOf(labelled('2.0'), labelled('2.0')), ['1.0', '1.0', 'second'])
+  t.strictSame(await outcomeOf(labelled('1.1'), broken), ['1.0', '1.0', 'second'])
+  t.strictSame(await outcomeOf(broken, labelled('1.1')), [
+    '1.0',
+    '1.1',
+    'second',
+    `shop: ${ML} and ${SERVER} may not match`,
+  ])
 })

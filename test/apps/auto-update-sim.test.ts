@@ -292,31 +292,35 @@ t.test('a leader that dies at any step costs no second request, and no second up
   t.strictSame([...new Set(steps.map(name => name.split(' ')[1]))], ['set', 'ask', 'pull', 'head'])
 })
 
-t.test('a pull that fails is repeated each hour, or after six if it was a 429, and bans nothing', async t => {
-  for (const [words, count] of [
-    ['no space left on device', 12],
-    ['toomanyrequests: slow down', 2],
-  ]) {
-    const world = await openWorld(t, { web: waiting('0') })
-    world.publish('web:1', { version: 'second' })
-    world.trouble = (_, kind) => (kind === 'pull' ? words : undefined)
-    world.lead({ lookMs: 4 * MINUTE })
-    await world.pass(12 * HOUR)
-    t.equal(world.pulls.length, count)
-    t.match(
-      await world.said(),
-      `its update waits for another try at its registry; its registry fails since 2027-01-15: ${words}`,
-    )
-    world.trouble = () => undefined
-    await world.pass(HOUR)
-    t.equal(world.runs('web'), 'second')
-  }
-})
+t.test(
+  'a pull that fails is repeated after ever longer pauses, of six hours after a 429, and bans nothing',
+  async t => {
+    for (const [words, count] of [
+      ['no space left on device', 5],
+      ['toomanyrequests: slow down', 2],
+    ]) {
+      const world = await openWorld(t, { web: waiting('0') })
+      world.publish('web:1', { version: 'second' })
+      world.trouble = (_, kind) => (kind === 'pull' ? words : undefined)
+      world.lead({ lookMs: 4 * MINUTE })
+      await world.pass(12 * HOUR)
+      t.equal(world.pulls.length, count)
+      t.match(
+        await world.said(),
+        `its update waits for another try at its registry; its registry fails since 2027-01-15: ${words}`,
+      )
+      world.trouble = () => undefined
+      await world.pass(5 * HOUR)
+      t.equal(world.runs('web'), 'second')
+    }
+  },
+)
 
 t.test('neither a clock that was a year ahead nor a damaged key ends the updates', async t => {
-  const world = await openWorld(t, { web: MARKED })
-  world.lead()
+  const world = await openWorld(t)
   world.skewMs = 365 * DAY
+  await world.deploy({ web: MARKED })
+  world.lead()
   await world.pass(HOUR)
   world.skewMs = 0
   world.publish('web:1', { version: 'second' })
@@ -334,4 +338,51 @@ t.test('neither a clock that was a year ahead nor a damaged key ends the updates
     world.log.filter(line => line.startsWith('auto-update')),
     [],
   )
+})
+
+t.test('a deleted tag is not pulled again, and its next image has a full wait', async t => {
+  const world = await openWorld(t, { web: waiting('12h') })
+  world.publish('web:1', { version: 'second' })
+  world.lead({ lookMs: 30 * MINUTE })
+  await world.pass(HOUR)
+  world.trouble = () => 'manifest unknown: manifest unknown'
+  await world.pass(10 * DAY - 2 * HOUR)
+  t.strictSame([world.pulls.length, world.asks.length], [1, 10])
+  t.match(
+    await world.said(),
+    /^web:1: auto-update: after 12h; its tag is gone from the registry since 2027-01-15: /,
+  )
+  t.equal(imageTroubles(await world.listing(), world.now).length, 1)
+  world.trouble = () => undefined
+  world.publish('web:1', { version: 'third' })
+  await world.pass(DAY)
+  const { at: seenAt } = world.asks.at(-1)
+  t.strictSame([world.runs('web'), Math.floor((world.updates[0].at - seenAt) / HOUR)], ['third', 12])
+})
+
+t.test('a cooldown of over seven days is also the longest wait for a tag that keeps moving', async t => {
+  const world = await openWorld(t, { web: waiting('14d') })
+  world.lead({ lookMs: HOUR })
+  for (let build = 1; world.elapsed < 16 * DAY; build++) {
+    world.publish('web:1', { version: `${build}` })
+    await world.pass(DAY)
+  }
+  t.strictSame(
+    world.updates.map(({ at }) => Math.floor(at / DAY)),
+    [14],
+  )
+})
+
+t.test('a service that is down is told of its newer image, with the command', async t => {
+  const world = await openWorld(t, { web: MARKED })
+  world.publish('web:1', { version: 'mended' })
+  world.unhealthy.add('web')
+  world.lead({ lookMs: HOUR })
+  await world.pass(2 * HOUR)
+  t.match(imageTroubles(await world.listing(), world.now), [
+    { what: 'shop: web is not healthy, and has a newer image', command: 'fleetctl redeploy shop web=1' },
+  ])
+  await world.pass(16 * DAY)
+  t.match(imageNews(await world.listing(), world.now), [{ why: 'web:1 (shop, waits)' }])
+  t.strictSame(world.updates, [])
 })

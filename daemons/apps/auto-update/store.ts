@@ -1,4 +1,10 @@
+import { withDigest, withPull } from '#lib/apps/auto-update/asking.ts'
 import { type Checks, decodeChecks, encodeChecks, NO_CHECKS } from '#lib/apps/auto-update/checks.ts'
+import { usesOf } from '#lib/apps/auto-update/uses.ts'
+import { normalName, parseReference } from '#lib/apps/images/reference.ts'
+import type { ImageFacts } from '#lib/apps/revision.ts'
+import { shortHash } from '#lib/apps/rollout/tried.ts'
+import type { AppState } from '#lib/apps/rollout/view.ts'
 import { ErrorCode, hasCode } from '#lib/etcd/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
 import type { Clock } from '#lib/time/clock.ts'
@@ -43,6 +49,17 @@ export class CheckStore {
       if (written !== undefined) return checks
     }
     throw new StoreAway(`${CHECKS_KEY} keeps changing`)
+  }
+
+  /** Ends the notice of a newer image, if a person's pull has shown that only another architecture has one. */
+  async notePull(app: AppState | undefined, name: string, { id, reference }: ImageFacts): Promise<void> {
+    const use = app && usesOf(app, this.#now()).find(one => one.name === normalName(name))
+    const { digest } = parseReference(reference)
+    if (id === undefined || id !== use?.image.facts?.id || shortHash(digest) === use.digest) return
+    const verdict = { app: use.app.name, running: use.digest, digest: shortHash(digest) }
+    const noted = (old: Checks) => withPull(withDigest(old, use.name, digest, this.#now()), use.name, verdict)
+    // The notice only informs, so the plan goes on without this.
+    await this.change(noted).catch(() => {})
   }
 
   #get(): Promise<{ value: string; modifiedIndex: number }> {

@@ -24,9 +24,9 @@ import { parseReference } from '#lib/apps/images/reference.ts'
 import type { ImageFacts } from '#lib/apps/revision.ts'
 import { shortHash } from '#lib/apps/rollout/tried.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
-import { describeFailure } from '#lib/errors.ts'
+import { describeFailure, UserError } from '#lib/errors.ts'
 import type { Clock } from '#lib/time/clock.ts'
-import { isRateLimited } from '../docker/image.ts'
+import { isRateLimited, isTagUnknown } from '../docker/image.ts'
 import { type AppStore, HeadChanged } from '../store/store.ts'
 import { type Fleet, SiteAway } from '../world.ts'
 import type { CheckStore } from './store.ts'
@@ -82,9 +82,8 @@ export class Updater {
 
   async #look(): Promise<void> {
     if (this.#uses().length === 0) return
-    for (let asks = 0; asks < ASKS_PER_LOOK_MAX && (await this.#ask()); asks++);
     const { checks: store, now } = this.#options
-    const checks = await store.change(old => this.#withReport(old))
+    const checks = await this.#askAll()
     const scene = this.#sceneOf(checks)
     if (scene === undefined) return
     const due = this.#uses().flatMap(use => {
@@ -100,25 +99,26 @@ export class Updater {
     if (first !== undefined && waitsFor === undefined) await this.#update(first.use)
   }
 
-  /** Makes the next request that is due, and tells whether there was one. */
-  async #ask(): Promise<boolean> {
+  /** Makes the requests that are due, and returns all that is known then. */
+  async #askAll(): Promise<Checks> {
     const { checks, digestOf, now } = this.#options
-    let asked: string | undefined
-    await checks.change(old => {
-      const uses = this.#uses()
-      const tidy = uses.length === 0 ? old : withoutUnused(old, uses, now())
-      asked = nextAsk(tidy, uses, now())
-      return asked === undefined ? tidy : withAsk(tidy, asked, now())
-    })
-    if (asked === undefined) return false
-    const name = asked
-    const answer = await digestOf(name).catch(failedBy)
-    await checks.change(old =>
-      typeof answer === 'string'
-        ? withDigest(old, name, answer, now())
-        : withFailure(old, name, 'failure', answer, now()),
-    )
-    return true
+    for (let asks = 0; ; asks++) {
+      let asked: string | undefined
+      const known = await checks.change(old => {
+        const uses = this.#uses()
+        const tidy = uses.length === 0 ? old : withoutUnused(old, uses, now())
+        asked = asks < ASKS_PER_LOOK_MAX ? nextAsk(tidy, uses, now()) : undefined
+        return asked === undefined ? this.#withReport(tidy) : withAsk(tidy, asked, now())
+      })
+      if (asked === undefined) return known
+      const name = asked
+      const answer = await digestOf(name).catch(failedBy)
+      await checks.change(old =>
+        typeof answer === 'string'
+          ? withDigest(old, name, answer, now())
+          : withFailure(old, name, 'ask', answer, now()),
+      )
+    }
   }
 
   /** Pulls by the tag, so that a digest that was withdrawn since the last request is never installed. */
@@ -128,7 +128,7 @@ export class Updater {
     const pulled = await this.#pull(use).catch(failedBy)
     if ('why' in pulled) {
       log(`${app.name}: ${image.name} is not updated: ${pulled.why}`)
-      return void (await checks.change(old => withFailure(old, name, 'pullFailure', pulled, now())))
+      return void (await checks.change(old => withFailure(old, name, 'pull', pulled, now())))
     }
     const { digest } = parseReference(pulled.next.reference)
     const seen = await checks.change(old => withPull(withDigest(old, name, digest, now()), name, undefined))
@@ -162,7 +162,20 @@ export class Updater {
   async #pull(use: Use): Promise<{ old: ImageFacts; next: ImageFacts }> {
     const { pull } = this.#options
     const { name, reference, facts } = use.image
-    return { old: facts?.majors ? facts : await pull(use, reference), next: await pull(use, name) }
+    // A registry that has dropped the old digest still has the tag, so its words must not be read as the tag's.
+    const lacking = () =>
+      Promise.reject(
+        new UserError(
+          `the running ${name} cannot be read, to compare it`,
+          `run fleetctl redeploy ${use.app.name}`,
+        ),
+      )
+    const old = facts?.majors
+      ? facts
+      : await pull(use, reference).catch(error =>
+          failedBy(error).isGone ? lacking() : Promise.reject(error),
+        )
+    return { old, next: await pull(use, name) }
   }
 
   #withReport(checks: Checks): Checks {
@@ -195,12 +208,12 @@ export class Updater {
   }
 
   #uses(): Use[] {
-    return this.#mayAct() ? this.#apps().flatMap(usesOf) : []
+    return this.#mayAct() ? this.#apps().flatMap(app => usesOf(app, this.#options.now())) : []
   }
 }
 
 function failedBy(error: unknown): Failed {
   const why = error instanceof SiteAway ? error.message : describeFailure(error)
   if (why === undefined) throw error
-  return { why, isLimited: isRateLimited(why) }
+  return { why, isLimited: isRateLimited(why), isGone: isTagUnknown(why) }
 }

@@ -45,6 +45,11 @@ export function isRateLimited(text: string): boolean {
   return RATE_LIMITED.test(text)
 }
 
+/** `isTagUnknown` tells the same of a registry that lacks a tag. */
+export function isTagUnknown(text: string): boolean {
+  return UNKNOWN.test(text)
+}
+
 /** `lookupFailure` makes an error of Docker's words about a tag. Root's `docker login` does not count for that request. */
 export function lookupFailure(name: string, reason: string): UserError {
   const isRefused = DENIED.test(reason) || UNKNOWN.test(reason)

@@ -1,7 +1,6 @@
 // What `fleetctl apps` prints about newer images.
 
-import { dateText, imageText } from '#lib/apps/auto-update/status.ts'
-import { parseReference } from '#lib/apps/images/reference.ts'
+import { dateText, imageText, installCommand } from '#lib/apps/auto-update/status.ts'
 import type { AppBody } from '#lib/apps/shapes.ts'
 
 /** `imageNotes` has a line for each image of an app that is out of date, for the list of all apps. */
@@ -23,9 +22,14 @@ export function imageLines({ name: app, images = [] }: AppBody, now: number): st
   return images.flatMap(image => {
     const { name, services, newer } = image
     const line = `image ${name} (${services.join(', ')}): ${imageText(image, now)}`
-    if (newer?.state !== 'reported') return line
+    if (newer === undefined) return line
     // A held image may need more than a command, as a database's next major version does.
-    const lead = newer.why === undefined ? 'to install it' : 'once you have dealt with that'
-    return [line, `  ${lead}: fleetctl redeploy ${app} ${services[0]}=${parseReference(name).tag}`]
+    const lead =
+      newer.state !== 'reported'
+        ? 'to install it now'
+        : newer.why === undefined
+          ? 'to install it'
+          : 'once you have dealt with that'
+    return [line, `  ${lead}: ${installCommand(app, image)}`]
   })
 }

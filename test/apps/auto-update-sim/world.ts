@@ -9,6 +9,7 @@ import { normalName } from '#lib/apps/images/reference.ts'
 import { type ImageFacts, keyOf } from '#lib/apps/revision.ts'
 import { headForRollback, settled } from '#lib/apps/rollout/begin.ts'
 import { type AppState, type FleetView, namesOf } from '#lib/apps/rollout/view.ts'
+import { statusOf } from '#lib/apps/status/status.ts'
 import { UserError } from '#lib/errors.ts'
 import { ErrorCode, EtcdError } from '#lib/etcd/errors.ts'
 import type { KeyStore } from '#lib/etcd/store.ts'
@@ -171,7 +172,10 @@ export class ImageWorld {
   async listing() {
     const checks = await this.settle(new CheckStore(this.#keys, this.clock, () => this.now).read())
     const scene = { checks, view: this.view, hasBackups: () => this.hasBackups, now: this.now }
-    const apps = [...this.apps.values()].map(app => ({ name: app.name, images: imageBodies(app, scene) }))
+    const apps = [...this.apps.values()].map(app => ({
+      ...statusOf(app, scene.view),
+      images: imageBodies(app, scene),
+    }))
     return { apps, imagesReportedAt: checks.reportedAt }
   }
 
@@ -248,7 +252,13 @@ export class ImageWorld {
       now: () => this.now,
       pull: async name => {
         if (!name.includes('@') && !this.#tags.has(normalName(name))) this.publish(name, { version: 'first' })
-        return this.#pull(name)
+        const facts = this.#pull(name)
+        await new CheckStore(this.#keys, this.clock, () => this.now).notePull(
+          this.apps.get('shop'),
+          name,
+          facts,
+        )
+        return facts
       },
     }
   }

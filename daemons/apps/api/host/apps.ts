@@ -144,7 +144,11 @@ function planningOf(parts: Parts) {
     store,
     apps: () => allApps(store),
     look: () => fleet.look(),
-    pull: (name, arch = OWN_ARCH, puller) => pullFor({ app, name, arch, puller }, parts, progress, signal),
+    async pull(name, arch = OWN_ARCH, puller) {
+      const facts = await pullFor({ app, name, arch, puller }, parts, progress, signal)
+      await parts.autoUpdates?.notePull(store.apps()?.get(app), name, facts)
+      return facts
+    },
     keep: reference => images.keepForPlan(app, reference),
     now: () => Date.now(),
     secure: reference => courier.secure(reference, progress),

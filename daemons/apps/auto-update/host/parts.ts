@@ -58,8 +58,9 @@ export function openAutoUpdates(
         lookMs: roundMs / LOOKS_PER_ROUND,
         now: Date.now,
       }).run(signal),
+    notePull: (app, name, facts) => checks.notePull(app, name, facts),
     async look(apps, view) {
-      const stored = apps.some(app => usesOf(app).length > 0) ? await checks.read() : NO_CHECKS
+      const stored = apps.some(app => usesOf(app, Date.now()).length > 0) ? await checks.read() : NO_CHECKS
       const known = isTrial() ? { ...stored, waitsFor: 'the end of the trial' } : stored
       const scene = { checks: known, view, hasBackups, now: Date.now() }
       return { imagesOf: app => imageBodies(app, scene), reportedAt: known.reportedAt }

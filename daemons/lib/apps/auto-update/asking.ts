@@ -2,7 +2,7 @@
 
 import { registryOf } from '../images/reference.ts'
 import { shortHash } from '../rollout/tried.ts'
-import type { Check, Checks, Failure, Verdict } from './checks.ts'
+import { type Check, type Checks, type Failure, GONE, type Sighting, type Verdict } from './checks.ts'
 import type { Use } from './uses.ts'
 
 export const HOUR_MS = 3_600_000
@@ -24,6 +24,8 @@ const UNUSED_MS_MAX = 30 * DAY_MS
 export interface Failed {
   why: string
   isLimited: boolean
+  /** The registry lacks the tag. */
+  isGone: boolean
 }
 
 /** `nextAsk` returns the name that is to be asked for now. All apps with that name share the answer. */
@@ -75,10 +77,7 @@ export function withDigest(checks: Checks, name: string, fullDigest: string, now
   return withCheck(checks, name, ({ failure: _, ...check }) => ({
     ...check,
     answeredAt: now,
-    seen:
-      check.seen.at(-1)?.digest === digest
-        ? check.seen
-        : [...check.seen, { digest, at: now }].slice(-SIGHTINGS_MAX),
+    seen: seenWith(check, digest, now),
   }))
 }
 
@@ -86,15 +85,18 @@ export function withDigest(checks: Checks, name: string, fullDigest: string, now
 export function withFailure(
   checks: Checks,
   name: string,
-  field: 'failure' | 'pullFailure',
-  { why, isLimited }: Failed,
+  kind: 'ask' | 'pull',
+  { why, isLimited, isGone }: Failed,
   now: number,
 ): Checks {
+  // A tag that is gone has no newer image to pull. The daily request finds out when it is back.
+  const field = kind === 'ask' || isGone ? 'failure' : 'pullFailure'
   const registry = { askedAt: [], ...checks.registries[registryOf(name)], limitedAt: now }
   const registries = { ...checks.registries, ...(isLimited && { [registryOf(name)]: registry }) }
   return withCheck({ ...checks, registries }, name, check => {
     const failure: Failure = { since: check[field]?.since ?? now, at: now, why: why.slice(0, WHY_LENGTH_MAX) }
-    return { ...check, [field]: { ...failure, ...(isLimited && { isLimited }) } }
+    const seen = isGone ? seenWith(check, GONE, now) : check.seen
+    return { ...check, seen, [field]: { ...failure, ...(isLimited && { isLimited }) } }
   })
 }
 
@@ -123,6 +125,10 @@ export function withoutUnused(checks: Checks, uses: readonly Use[], now: number)
     ([, { askedAt, limitedAt = 0 }]) => now - Math.max(limitedAt, ...askedAt) < UNUSED_MS_MAX,
   )
   return { ...checks, images: Object.fromEntries(images), registries: Object.fromEntries(registries) }
+}
+
+function seenWith({ seen }: Check, digest: string, at: number): Sighting[] {
+  return seen.at(-1)?.digest === digest ? seen : [...seen, { digest, at }].slice(-SIGHTINGS_MAX)
 }
 
 function withCheck(checks: Checks, name: string, changed: (check: Check) => Check): Checks {

@@ -58,6 +58,9 @@ export interface Registry {
   limitedAt?: number
 }
 
+/** The digest of a `Sighting` while the registry lacks the tag. */
+export const GONE = ''
+
 export const NO_CHECKS: Checks = { images: {}, registries: {} }
 
 /** `encodeChecks` returns the key's value. */

@@ -9,8 +9,8 @@ export interface ImageBody {
   /** The registry's last answer. */
   checkedAt?: number
   newer?: NewerBody
-  /** All requests or pulls have failed since then. */
-  failure?: { since: number; why: string }
+  /** All requests or pulls have failed since then. With `isGone`, the registry lacks the tag. */
+  failure?: { since: number; why: string; isGone?: true }
 }
 
 export interface NewerBody {
@@ -22,4 +22,6 @@ export interface NewerBody {
   until?: number
   /** With `waiting`: for what. With `reported`: why a marked image is not installed. */
   why?: string
+  /** With a `reported` that has a `why`: an image of the same publisher and tag that was updated without this one. */
+  behind?: string
 }

@@ -6,13 +6,14 @@ import { COOLDOWN_MS, reachesData } from '../plan/auto-update.ts'
 import { busyReason } from '../rollout/begin.ts'
 import type { AppState, FleetView } from '../rollout/view.ts'
 import { statusOf } from '../status/status.ts'
-import { HOUR_MS, pausedUntil, WEEK_MS } from './asking.ts'
-import type { Checks, Sighting } from './checks.ts'
-import type { Use } from './uses.ts'
+import { DAY_MS, HOUR_MS, pausedUntil, WEEK_MS } from './asking.ts'
+import { type Checks, GONE, type Sighting } from './checks.ts'
+import { siblingsOf, type Use } from './uses.ts'
 
 /** A tag that keeps moving, or that always moves just before the window, would else never be followed. */
 const WAIT_MS_MAX = WEEK_MS
-const PULL_RETRY_MS = HOUR_MS
+/** The pause after a failed pull is as long as the failures have lasted, within these bounds. */
+const [PULL_RETRY_MS_MIN, PULL_RETRY_MS_MAX] = [HOUR_MS, DAY_MS]
 /** The next roll-out clears a failure, and with it the alert and its `restore`. A daily window has come again by then. */
 const AFTER_FAILURE_MS = 20 * HOUR_MS
 /** A leader that has taken its turn writes the app's head within this time, or has died. */
@@ -37,13 +38,33 @@ export interface Scene {
   now: number
 }
 
-/** `standingOf` judges one tag of an app. The first rule that fits applies. */
-export function standingOf(use: Use, { checks, view, hasBackups, now }: Scene): Standing {
+/** `standingOf` judges one tag of an app. Its siblings are often one release, so none goes ahead where that can be known. */
+export function standingOf(use: Use, scene: Scene): Standing {
+  const own = ownStanding(use, scene)
+  if (own.kind !== 'due') return own
+  const { since } = own
+  const others = siblingsOf(use, scene.now).map(other => ({ other, ...ownStanding(other, scene) }))
+  const held = others.find(({ kind }) => kind === 'reported')
+  if (held !== undefined)
+    return { kind: 'reported', since, why: `it goes with ${held.other.image.name}, which is held` }
+  // Only a pull tells whether an image is held, and that is likelier for the one with data, so it goes first.
+  const hasData = ({ running, services }: Use): boolean => reachesData(running, services)
+  const first = others.find(
+    ({ kind, other }) => kind === 'cooling' || (kind !== 'current' && hasData(other) && !hasData(use)),
+  )
+  return first === undefined ? own : { kind: 'waiting', since, why: `that of ${first.other.image.name}` }
+}
+
+/** The first rule that fits applies. */
+function ownStanding(use: Use, { checks, view, hasBackups, now }: Scene): Standing {
   const { app, name, mark, digest, pulledAt } = use
   const { seen = [], answeredAt = 0, verdicts = [], pullFailure } = checks.images[name] ?? {}
   const verdict = verdicts.find(one => one.app === app.name && one.running === digest)
-  const isRunning = (one: Sighting): boolean =>
-    one.digest === digest || (one.digest === verdict?.digest && verdict.why === undefined)
+  // A tag that is gone offers nothing, and its next image has a wait of its own.
+  const isNoNews = (one: Sighting): boolean =>
+    one.digest === digest ||
+    one.digest === GONE ||
+    (one.digest === verdict?.digest && verdict.why === undefined)
   const isTried = (one: Sighting): boolean => app.head.tried?.[name]?.includes(one.digest) === true
   /** Returns when the tag left the last digest of this kind. What it did before the app's pull does not count. */
   const leftAt = (isOfKind: (one: Sighting) => boolean): number =>
@@ -51,8 +72,8 @@ export function standingOf(use: Use, { checks, view, hasBackups, now }: Scene): 
 
   // 1. An answer from before the app's own pull says nothing about it.
   const latest = seen.at(-1)
-  if (latest === undefined || answeredAt < pulledAt || isRunning(latest)) return { kind: 'current' }
-  const since = leftAt(isRunning)
+  if (latest === undefined || answeredAt < pulledAt || isNoNews(latest)) return { kind: 'current' }
+  const since = leftAt(isNoNews)
   if (mark?.mode !== 'update') return { kind: 'reported', since }
 
   // 2. A digest is in `tried` from the start of its roll-out.
@@ -64,12 +85,14 @@ export function standingOf(use: Use, { checks, view, hasBackups, now }: Scene): 
 
   // 3. The time behind a digest that was refused does not shorten the wait of the next.
   const cooldownMs = mark.cooldownMs ?? COOLDOWN_MS
-  const waitingSince = leftAt(one => isRunning(one) || isTried(one) || one.digest === verdict?.digest)
+  const waitingSince = leftAt(one => isNoNews(one) || isTried(one) || one.digest === verdict?.digest)
   const until = Math.min(latest.at + cooldownMs, waitingSince + Math.max(cooldownMs, WAIT_MS_MAX))
   if (now < until) return { kind: 'cooling', since, until }
 
   // 4. The app and the registry must be well.
-  const isPaused = now < Math.max(pausedUntil(checks, name), (pullFailure?.at ?? 0) + PULL_RETRY_MS)
+  const { since: failingSince = 0, at: failedAt = 0 } = pullFailure ?? {}
+  const retryMs = Math.min(Math.max(failedAt - failingSince, PULL_RETRY_MS_MIN), PULL_RETRY_MS_MAX)
+  const isPaused = now < Math.max(pausedUntil(checks, name), failedAt + retryMs)
   const why = appWaitsFor(app, view, now) ?? (isPaused ? 'another try at its registry' : undefined)
   return why === undefined ? { kind: 'due', since } : { kind: 'waiting', since, why }
 }

@@ -1,21 +1,28 @@
 // What people are told about the images of apps.
 
 import { clockText } from '../../text/words.ts'
+import { parseReference } from '../images/reference.ts'
 import { markText } from '../plan/auto-update.ts'
 import type { AppState } from '../rollout/view.ts'
 import { DAY_MS, WEEK_MS } from './asking.ts'
+import { GONE } from './checks.ts'
 import type { ImageBody, NewerBody } from './shapes.ts'
 import { type Scene, type Standing, standingOf } from './standing.ts'
-import { usesOf } from './uses.ts'
+import { siblingsOf, usesOf } from './uses.ts'
 
 /** The longest wait and a weekly window have passed by then, so something else holds the update up. */
 const OVERDUE_MS = 2 * WEEK_MS + DAY_MS
 
 /** `imageBodies` describes the tags of an app about which there is something to say. */
 export function imageBodies(app: AppState, scene: Scene): ImageBody[] {
-  return usesOf(app).flatMap(use => {
-    const { answeredAt, failure: asking, pullFailure } = scene.checks.images[use.name] ?? {}
+  return usesOf(app, scene.now).flatMap(use => {
+    const { answeredAt, seen, failure: asking, pullFailure } = scene.checks.images[use.name] ?? {}
     const newer = newerOf(standingOf(use, scene), scene.checks.waitsFor)
+    const isHeld = newer?.state === 'reported' && newer.why !== undefined
+    const ahead = isHeld
+      ? siblingsOf(use, scene.now).find(({ pulledAt }) => pulledAt > newer.since)
+      : undefined
+    const gone = seen?.at(-1)?.digest === GONE && { isGone: true as const }
     const failure = asking ?? (newer?.state === 'waiting' ? pullFailure : undefined)
     if ((use.mark ?? newer ?? failure) === undefined) return []
     return {
@@ -23,8 +30,8 @@ export function imageBodies(app: AppState, scene: Scene): ImageBody[] {
       services: use.services,
       ...(use.mark && { autoUpdate: use.mark }),
       ...(answeredAt !== undefined && { checkedAt: answeredAt }),
-      ...(newer && { newer }),
-      ...(failure && { failure: { since: failure.since, why: failure.why } }),
+      ...(newer && { newer: { ...newer, ...(ahead && { behind: ahead.image.name }) } }),
+      ...(failure && { failure: { since: failure.since, why: failure.why, ...gone } }),
     }
   })
 }
@@ -51,6 +58,11 @@ export function isReportDue(
   return hasNews && (reportedAt === undefined || now - reportedAt >= WEEK_MS)
 }
 
+/** `installCommand` returns the command by which a person installs the newer image. */
+export function installCommand(app: string, { name, services }: ImageBody): string {
+  return `fleetctl redeploy ${app} ${services[0]}=${parseReference(name).tag}`
+}
+
 /** `dateText` returns a day in UTC, such as `2027-01-09`. */
 export function dateText(at: number): string {
   return new Date(at).toJSON()?.slice(0, 10) ?? 'an unknown day'
@@ -61,11 +73,13 @@ export function imageText({ autoUpdate, checkedAt, newer, failure }: ImageBody, 
   const parts = [
     newer && `newer image since ${dateText(newer.since)}`,
     newer?.state === 'reported' && newer.why && `held, because ${newer.why}`,
+    newer?.behind && `${newer.behind} has been updated without it`,
     newer?.state === 'cooling' && `its update waits until ${clockText(newer.until!, now)} UTC`,
     newer?.state === 'waiting' && `its update waits for ${newer.why}`,
     !newer && autoUpdate && markText(autoUpdate),
     !newer && !failure && (checkedAt ? `up to date at ${clockText(checkedAt, now)} UTC` : 'not checked yet'),
-    failure && `its registry fails since ${dateText(failure.since)}: ${failure.why}`,
+    failure &&
+      `${failure.isGone ? 'its tag is gone from the registry' : 'its registry fails'} since ${dateText(failure.since)}: ${failure.why}`,
   ]
   return parts.filter(Boolean).join('; ')
 }

@@ -13,13 +13,13 @@ export interface Use {
   image: Image
   /** The running one, cut by `shortHash`. */
   digest: string
-  /** When the tag had that digest; 0 if an older release has pulled it. */
+  /** When the tag had that digest; 0 if that is not known. */
   pulledAt: number
   mark: AutoUpdate | undefined
 }
 
 /** `usesOf` returns the tags of an app's running revision. A sent or pinned image has none that could move. */
-export function usesOf(app: AppState): Use[] {
+export function usesOf(app: AppState, now: number): Use[] {
   const running = app.revisions.get(app.head.good)
   if (running === undefined || app.head.phase === 'removing' || running.choices.autoUpdate === 'off')
     return []
@@ -28,13 +28,29 @@ export function usesOf(app: AppState): Use[] {
   )
   return [...Map.groupBy(pulled, ({ image }) => normalName(image.name))].map(([name, group]) => {
     const { image, autoUpdate } = group[0]!
+    const { pulledAt = 0 } = (image.facts ?? {}) as { pulledAt?: number }
     return {
       ...{ app, running, name, image },
       services: group.map(service => service.name),
       digest: shortHash(parseReference(image.reference).digest),
-      pulledAt: (image.facts as { pulledAt?: number } | undefined)?.pulledAt ?? 0,
+      // After a pull by a clock that was ahead, every answer would seem older than the pull.
+      pulledAt: pulledAt > now ? 0 : pulledAt,
       // A redeploy can give a marked service the tag of one that is not, and those then change together.
       mark: group.every(one => one.autoUpdate?.mode === autoUpdate?.mode) ? autoUpdate : undefined,
     }
   })
+}
+
+/** `siblingsOf` returns the other updated images of an app with the same publisher and tag, as `a/ml:2` for `a/server:2`. */
+export function siblingsOf({ app, name }: Use, now: number): Use[] {
+  const familyOf = (text: string): string | undefined => {
+    const { repository, tag } = parseReference(text)
+    // Docker's official images have no publisher in common.
+    return repository.includes('/') ? `${repository.replace(/[^/]*$/, '')}:${tag}` : undefined
+  }
+  const family = familyOf(name)
+  if (family === undefined) return []
+  return usesOf(app, now).filter(
+    other => other.name !== name && other.mark?.mode === 'update' && familyOf(other.name) === family,
+  )
 }

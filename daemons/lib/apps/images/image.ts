@@ -76,10 +76,18 @@ export function majorsOf({ Config }: ImageConfig): Record<string, string> {
     const [, name, value] = /^(\w+_MAJOR)=(.*)$/s.exec(pair) ?? []
     return name === undefined ? [] : [[name, value!].map(text => printable(text.slice(0, MAJOR_LENGTH_MAX)))]
   })
-  const label = VERSION_LABELS.map(name => Config?.Labels?.[name]).find(Boolean) ?? ''
+  const labels = Config?.Labels ?? {}
+  const label = VERSION_LABELS.map(name => labels[name]).find(text => text && !isOfBase(text, labels)) ?? ''
   // The digits of a commit's hash are no version.
   const [number] = /\d{1,20}/.exec(label.replaceAll(/\b(?=\d*[a-f])[0-9a-f]{7,}\b/g, '')) ?? []
   return { ...Object.fromEntries(variables), ...(number && { 'the version label': number }) }
+}
+
+/** An image inherits the labels of its base. Ubuntu and Red Hat set a version there, and their name beside it. */
+function isOfBase(version: string, labels: Readonly<Record<string, string>>): boolean {
+  const names = ['ref.name', 'title'].map(key => labels[`org.opencontainers.image.${key}`])
+  const isUbuntus = names.includes('ubuntu') && /^\d\d\.(04|10)$/.test(version)
+  return isUbuntus || (/^ubi\d/.test(labels.name ?? '') && version === labels.version)
 }
 
 /** `reasonOf` makes one line of Docker's words. */

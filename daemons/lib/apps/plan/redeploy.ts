@@ -207,8 +207,10 @@ function checkImage(
     )
 }
 
-function isSameImage({ reference }: Image, facts: ImageFacts): boolean {
-  return normalName(reference) === normalName(facts.reference)
+/** A tag gets a new digest when only the image of another architecture changes. A digest that is named is meant. */
+function isSameImage({ name, reference, facts: old }: Image, facts: ImageFacts): boolean {
+  const isTwin = facts.id !== undefined && facts.id === old?.id && !name.includes('@')
+  return isTwin || normalName(reference) === normalName(facts.reference)
 }
 
 /** The file's own tag needs no remembering, unless a deploy would build or send the image again. */

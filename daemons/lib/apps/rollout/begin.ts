@@ -84,9 +84,10 @@ export function headForDeploy(
   const { failure, point, earlierPoint: earliest, ...head } = settled(app?.head ?? NO_HEAD)
   // An older appd leaves it in the head of an app that it undeploys.
   if (head.phase === 'removed') delete head.maintenance
-  // While a person's own revision runs, their earlier one has no claim to be kept.
-  if (!app?.revisions.get(head.good)?.deployed?.isAutomatic && head.good !== 0) delete head.byHand
-  if (head.phase === 'removed') delete head.byHand
+  // A person's revision that runs is their last. It needs keeping only once an automatic one takes its place.
+  const isByHand = head.good !== 0 && !app?.revisions.get(head.good)?.deployed?.isAutomatic
+  if (isByHand || head.phase === 'removed') delete head.byHand
+  if (isByHand && revision.deployed?.isAutomatic) head.byHand = head.good
   const earlierPoint = failure && (earliest ?? (failure.mayHaveChangedData ? point : undefined))
   const isSent = (path: string): boolean =>
     revision.services.some(({ files }) => files?.some(({ source }) => source === path))

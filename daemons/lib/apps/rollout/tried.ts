@@ -28,10 +28,14 @@ export function withTried(
   app: AppState | undefined,
   target: Revision,
 ): Head {
+  if (Object.keys(old).length === 0 && target.services.every(({ autoUpdate }) => !autoUpdate)) return head
+  const kept = [...(app?.revisions.values() ?? [])]
   // Revisions after the good one have failed or were rolled back, perhaps before the image was marked.
-  const left = [...(app?.revisions.values() ?? [])].filter(({ number }) => number > head.good)
+  const left = kept.filter(({ number }) => number > head.good)
   const images = [...left, target].flatMap(({ services }) => services.map(({ image }) => image))
-  const tried: Record<string, string[]> = {}
+  // A rollback may return to a name that the target lacks.
+  const names = new Set(kept.flatMap(({ services }) => services.map(({ image }) => normalName(image.name))))
+  const tried = Object.fromEntries(Object.entries(old).filter(([name]) => names.has(name)))
   for (const { image, autoUpdate } of target.services) {
     const name = normalName(image.name)
     if (autoUpdate?.mode !== 'update' && old[name] === undefined) continue

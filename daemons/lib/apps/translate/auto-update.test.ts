@@ -172,3 +172,18 @@ t.test("an image's major version is read from its variables and its version labe
     '3',
   ])
 })
+
+t.test('the version label of a base image does not count', async t => {
+  const ubuntu = version => ({
+    'org.opencontainers.image.ref.name': 'ubuntu',
+    'org.opencontainers.image.version': version,
+  })
+  const numberOf = Labels => majorsOf({ Config: { Labels } })['the version label']
+  const all = [
+    ubuntu('24.04'),
+    ubuntu('10.11.2'),
+    { name: 'ubi9/ubi-minimal', version: '9.4' },
+    { name: 'db', version: '9.4' },
+  ]
+  t.strictSame(all.map(numberOf), [undefined, '10', undefined, '9'])
+})
