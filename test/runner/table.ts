@@ -339,6 +339,7 @@ export const LISTED: readonly Listed[] = [
     fixes: 60,
     'system-data': 150,
     redeploy: 100,
+    'auto-update': 240,
     guards: 90,
     sent: 35,
   }).map(

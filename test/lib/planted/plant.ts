@@ -12,6 +12,7 @@ import { ETCD_LOSSES } from '../../planted/losses-etcd.ts'
 import { FAILOVER_LOSSES } from '../../planted/losses-failover.ts'
 import { GUARDS_LOSSES } from '../../planted/losses-guards.ts'
 import { HOLDS_LOSSES } from '../../planted/losses-holds.ts'
+import { IMAGES_LOSSES } from '../../planted/losses-images.ts'
 import { JOBS_LOSSES } from '../../planted/losses-jobs.ts'
 import { PLANS_LOSSES } from '../../planted/losses-plans.ts'
 import { RESTART_LOSSES } from '../../planted/losses-restart.ts'
@@ -46,6 +47,7 @@ export const LOSSES: readonly Mistake[] = [
   ...FAILOVER_LOSSES,
   ...DNS_LOSSES,
   ...HOLDS_LOSSES,
+  ...IMAGES_LOSSES,
   ...JOBS_LOSSES,
 ]
 
