@@ -191,6 +191,7 @@ t.test("appd tells a machine's facts and the lock's holders, while another machi
     memory: { usedBytes: 256_000, totalBytes: 1_024_000 },
     fellBack: { version: '0.2.0', reason: 'r' },
     knowsJobs: true,
+    knowsAutoUpdate: true,
   })
   t.ok(disk.path === '/var' && disk.usedBytes <= disk.totalBytes)
   t.strictSame(await ask('/v1/machines'), {

@@ -98,9 +98,10 @@ async function findImages(
       throw new Refusal(400, 'the request lacks the images of its plan')
     // A digest cannot move, so its registry need not be up.
     const known = given ?? (name.includes('@') ? runs : undefined)
-    // Another tag of an image mostly has the same volumes and health check.
+    // Another tag of an image mostly has the same volumes and health check, and another ID.
+    const { id: _, ...alike } = image.facts ?? ({} as ImageFacts)
     const guess =
-      stopsAfter === 'dry-run' ? (runs ?? { ...image.facts!, reference: name, orlopLabels: [] }) : undefined
+      stopsAfter === 'dry-run' ? (runs ?? { ...alike, reference: name, orlopLabels: [] }) : undefined
     const users = [...names.keys()].filter(one => names.get(one) === name)
     try {
       const puller = pullerOf(running, users, app.head.home, view)
