@@ -71,6 +71,8 @@ export class Year {
   readonly #made = new Map<string, Upload[]>()
   #alerts = NO_STATE
   #againAt = 0
+  /** The last time at which each alert of a hold was open. */
+  readonly #heldAt = new Map<string, number>()
   /** The last time at which something was wrong. */
   #troubledAt = 0
 
@@ -152,7 +154,12 @@ export class Year {
     if (hour === 3 || hour === 4) this.#restart(hour === 3 ? [0] : [1, 2])
     if (Date.parse(this.#channel.expires) < now) this.broken.add(`the channel has expired: ${fault.kind}`)
     const open = this.#alert()
-    const waitMs = now - Math.min(now, ...this.#lacking().map(({ at }) => at))
+    // The alert of a hold ends with it, when the fix is on its way.
+    for (const key of open) if (key.includes('held-')) this.#heldAt.set(key, now)
+    const freedAt = (source: string) =>
+      Math.max(0, ...[...this.#heldAt].flatMap(([key, at]) => (key.includes(source) ? at : [])))
+    const waitMs =
+      now - Math.min(now, ...this.#lacking().map(({ at, source }) => Math.max(at, freedAt(source))))
     this.counts.waitHoursMax = Math.max(this.counts.waitHoursMax, open.length > 0 ? 0 : waitMs / HOUR_MS)
     if (waitMs > 3 * DAY_MS && open.length === 0)
       this.broken.add(`a fix waits without an alert: ${fault.kind}`)
