@@ -564,7 +564,7 @@ export const ON_MACHINES: readonly Listed[] = [
     image: 'quick',
     of: APPS,
   },
-  ...['cancel', 'daily', 'differential', 'pulls', 'released', 'reserves', 'wordpress'].map(
+  ...['auto-update', 'cancel', 'daily', 'differential', 'pulls', 'released', 'reserves', 'wordpress'].map(
     (name): Listed => ({
       path: `test/vm/apps/${name}.test.ts`,
       needs: 'machine',
