@@ -250,3 +250,16 @@ t.test('images of one publisher and tag are held together, and a mismatch is a t
     `shop: ${ML} and ${SERVER} may not match`,
   ])
 })
+
+t.test('images that share only a registry or its library do not hold each other', async t => {
+  for (const prefix of ['', 'r.example:5000/', 'r.example/library/']) {
+    const world = await openWorld(t)
+    const [db, web] = [`${prefix}db:1`, `${prefix}web:1`]
+    world.publish(db, postgres(17, 1))
+    await world.deploy({ db: { ...MARKED, ...DATA, image: db }, web: { ...MARKED, image: web } })
+    world.publish(db, postgres(18, 0))
+    world.lead({ lookMs: HOUR })
+    await move(world, web, { version: 'second' })
+    t.strictSame([world.runs('db'), world.runs('web')], ['17.1', 'second'], prefix)
+  }
+})

@@ -1,4 +1,4 @@
-import { normalName, parseReference } from '../images/reference.ts'
+import { normalName, parseReference, registryOf } from '../images/reference.ts'
 import type { AutoUpdate, Image, Revision } from '../revision.ts'
 import { shortHash } from '../rollout/tried.ts'
 import type { AppState } from '../rollout/view.ts'
@@ -45,8 +45,10 @@ export function usesOf(app: AppState, now: number): Use[] {
 export function siblingsOf({ app, name }: Use, now: number): Use[] {
   const familyOf = (text: string): string | undefined => {
     const { repository, tag } = parseReference(text)
-    // Docker's official images have no publisher in common.
-    return repository.includes('/') ? `${repository.replace(/[^/]*$/, '')}:${tag}` : undefined
+    const publisher = repository.split('/').slice(0, -1).join('/')
+    // Neither a registry nor Docker's library, which mirrors have too, makes its images one release.
+    const isShared = publisher === '' || publisher === registryOf(text) || publisher.endsWith('/library')
+    return isShared ? undefined : `${publisher}:${tag}`
   }
   const family = familyOf(name)
   if (family === undefined) return []
