@@ -28,7 +28,6 @@ export const CI_SECONDS: Readonly<Record<string, number>> = {
   // Our daemons on Debian's etcd, which a cluster may move to.
   'test/compat/fleet.test.ts': 99,
   'test/compat/locksmith-v3.test.ts': 109,
-  'test/compat/discovery-v3.test.ts': 55,
   'test/compat/mesh-v3.test.ts': 21,
   'test/compat/key-store.test.ts': 20,
   'test/compat/key-store-v3.test.ts': 15,

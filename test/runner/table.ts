@@ -288,7 +288,7 @@ export const LISTED: readonly Listed[] = [
     path: 'build/cluster/nightly/host/holds.test.ts',
     needs: 'processes',
     tier: 'quick',
-    seconds: 5,
+    seconds: 10,
     of: ['build/cluster'],
   },
   {
