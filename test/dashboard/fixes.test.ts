@@ -177,3 +177,17 @@ t.test('warnings and a damaged report are troubles, and an absent builder is nam
   seen.listing.lockHolders = [idOf(0)]
   t.strictSame(whys(), [`it holds the reboot lock, so it is probably rebooting. ${role}`, advice])
 })
+
+t.test('"No fix waits" is said only if the builder can know it', async t => {
+  const last = more => fixesLines(decoded(reportWith({ fixes: [], ...more })), [RELEASE], NOW).at(-1)
+  const warned = key => last({ warnings: [{ key, what: 'what', why: 'why' }] })
+  t.strictSame([last({}), warned('build-size')], Array(2).fill('No fix waits'))
+  t.strictSame(
+    [
+      last({ failure: FAILURE }),
+      last({ ranAt: ago(31) }),
+      ...['node', 'suite-testing', 'stale-mirror'].map(warned),
+    ],
+    Array(5).fill('Fixes may wait that the builder has not seen'),
+  )
+})
