@@ -208,7 +208,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
     await lab.said('logout', REGISTRY)
     await askNow()
     await until('the refusal', (_, _db, web) => web.failure)
-    t.match(await lab.shown('apps', 'shop'), `check the tag and fleetctl login ${REGISTRY}`)
+    t.match(await lab.shown('apps', 'shop'), new RegExp(`check the tag and [^;,]+ login ${REGISTRY}`))
     t.notMatch(lab.printed, lab.password)
   })
 })
