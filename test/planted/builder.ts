@@ -3,7 +3,7 @@ import { edits, type Mistake } from '../lib/planted/bug.ts'
 export const BUILDER_MISTAKES: readonly Mistake[] = [
   {
     name: 'cachedIndexUnchecked',
-    edits: edits('build/deb/host/relock.ts', [' && sha256(kept) === expected.sha256', '']),
+    edits: edits('build/deb/host/suite.ts', [' && sha256(kept) === expected.sha256', '']),
     test: 'build/deb/host/relock.test.ts',
     grep: '/damaged there/',
   },
