@@ -29,7 +29,7 @@ export interface Job {
 /** `Parts` is the content of `PARTS_FILE`. */
 export interface Parts {
   look: Look
-  /** What the build has tolerated. Their keys begin with `build-`. */
+  /** The problems that the build has tolerated. Their keys begin with `build-`. */
   warnings?: Warning[]
   /** Absent if nothing was built. */
   slot?: {

@@ -17,7 +17,7 @@ export interface Suspect extends Upload {
 /** `Failure` is a release that was not good. As a verdict, it holds each of its uploads until a higher version comes. */
 export interface Failure {
   cause: 'build' | 'rehearsal' | 'rollout' | 'back'
-  /** What the build, the rehearsal or the update server has said. */
+  /** The message of the build, the rehearsal or the update server. */
   detail: string
   at: number
   uploads: Suspect[]

@@ -4,7 +4,7 @@ import type { TreeEntry } from '../entry.ts'
 import { parentOf, type Tree } from '../tree.ts'
 import { readElfFiles } from './libraries.ts'
 
-/** What is pruned here would start by itself, or change how the system is set up. */
+/** A file in these places would start by itself, or change how the system is set up. */
 const ACTIVE = /^(etc|usr\/lib\/(systemd|udev|tmpfiles\.d))\//
 /** A link in such a folder only asks for a unit to be started, and nothing fails without it. */
 const WANTS = /^usr\/lib\/systemd\/[^/]+\/[^/]+\.wants$/
@@ -26,7 +26,7 @@ export function unprune(tree: Tree, removed: readonly TreeEntry[], tolerate: Tol
     tree.put(entry)
     tolerate('files', `${path} is kept, because ${user} needs it`)
   }
-  // What is put back may need more. Each round but the last shrinks `pruned`.
+  // A restored file may need more. Each round but the last shrinks `pruned`.
   for (let before = Infinity; pruned.size < before;) {
     before = pruned.size
     for (const [path, { needed }] of readElfFiles(tree))

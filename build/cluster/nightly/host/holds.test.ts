@@ -58,7 +58,7 @@ async function open({ rehearses = true } = {}) {
         rollout: { version: before, state: 'done', isBack: true, startedAt: `${clock}` },
       }
     },
-    /** What the machines have above the first release, and what is held. */
+    /** Returns the uploads that the machines have gained, and the held sources. */
     async state() {
       const running = await contents(one.fleet.running[0])
       const has = one.debian.uploadsIn(running).filter(({ version }) => version > 2)

@@ -11,7 +11,7 @@ export interface Checks {
   registries: Record<string, Registry>
   /** A leader is about to begin an update of this app. */
   turn?: { app: string; at: number }
-  /** What the cluster as a whole lacked when an update was last due, such as `the reboot window`. */
+  /** The condition of the whole cluster that the last due update waited for, such as `the reboot window`. */
   waitsFor?: string
   /** When the weekly message was last due. */
   reportedAt?: number
