@@ -42,6 +42,11 @@ export function rolloutTarget(
   return { version, isSet: false }
 }
 
+/** `heldRelease` returns the release whose packages `hold:` keeps. A newer one may have the very package that is meant. */
+export function heldRelease(rollout: Offer['rollout'], running: readonly string[]): string | undefined {
+  return rollout?.isBack ? rollout.version : running.toSorted(compareVersions).at(-1)
+}
+
 /** `windowWords` ends a sentence about restarts with their time. */
 export function windowWords({ window }: Settings): string {
   return window === 'any' ? '' : ` from ${window.replace('-', ' to ')} UTC`

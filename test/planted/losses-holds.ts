@@ -51,6 +51,14 @@ export const HOLDS_LOSSES: readonly Mistake[] = [
     '/has lost/',
   ),
   mistake(
+    'without a builder, "hold" keeps the version that was taken back',
+    'cluster/update-plan',
+    'build/cluster/host/update.test.ts',
+    'rollout?.isBack ? rollout.version : running',
+    'running',
+    '/without a builder/',
+  ),
+  mistake(
     'a withdrawn upload is followed down',
     'refresh/hold',
     'build/refresh/hold.test.ts',

@@ -6,6 +6,8 @@ import t from 'tap'
 import { reportWith } from '../../../test/lib/fixes.ts'
 import { changesIn, dryRun, proveSteps, refuses } from '../../../test/lib/servers/guards.ts'
 import { failing, Rig } from '../../../test/lib/servers/rig.ts'
+import { readContents } from '../../refresh/host/contents.ts'
+import { Keyring } from '../../release/host/keyring.ts'
 import { Unreachable } from './shell.ts'
 
 const release = number => `2026.101.${number}`
@@ -264,6 +266,34 @@ t.test(
     await rig.must('update')
     t.equal(rig.updates.rollout.version, release(8))
     await rig.must('update', failing(/rehearse/))
+  },
+)
+
+t.test(
+  'without a builder, "hold" keeps the version that the machines run, not that of the newest release',
+  async t => {
+    const holding = async (...lines) => {
+      const rig = first.copy()
+      rig.debian.upload('linux', 0, true)
+      for (const line of lines) await rig.must(line)
+      fix(rig)
+      rig.edit('cluster.yml', 'window:', 'hold: [linux]\nwindow:')
+      await rig.must('update --now')
+      const keyring = await Keyring.read(join(rig.top, 'cluster/keys'))
+      const contents = await readContents(join(rig.top, 'releases'), versions(rig)[0], keyring)
+      const newer = rig.debian.uploadsIn(contents).filter(({ version }) => version > 2)
+      t.strictSame(
+        newer.map(({ source }) => source),
+        ['sudo'],
+        lines.join(', '),
+      )
+      return rig
+    }
+    await holding('update')
+    await holding('update --now', 'update --back')
+    const rig = await holding('update --now', 'update --back --now')
+    t.notMatch((await rig.must('update')).printed.join('\n'), 'up to date')
+    await refuses(t, rig, 'update --locked', /cannot obey "hold"/)
   },
 )
 

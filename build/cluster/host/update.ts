@@ -12,7 +12,7 @@ import { RUN } from '../scripts/builder.ts'
 import { RESTART_WITH_LOCK, requestScript, TAKE_UPDATE } from '../scripts/updates.ts'
 import type { Machine } from '../settings.ts'
 import { answering, type Seen, type Surveyed } from '../survey.ts'
-import { type Offer, rolloutTarget, updateLines, windowWords } from '../update-plan.ts'
+import { heldRelease, type Offer, rolloutTarget, updateLines, windowWords } from '../update-plan.ts'
 import { commonVersion, reportedVersion, spentVersions } from '../versions.ts'
 import { type Builder, whyNotHere } from './builders.ts'
 import { builderLines, losesKeys, orlopLine, settleBuilder } from './equip.ts'
@@ -86,7 +86,7 @@ export async function update(session: Session, options: UpdateOptions): Promise<
     )
     needDescent(session, now)
     await prepareUpdateServer(session, cluster)
-    if (isHere) await releaseHere(session, cluster, server, options)
+    if (isHere) await releaseHere(session, cluster, server, told?.rollout, options)
     else if (!options.goesBack) {
       // The plan has said that this command ends a roll-back.
       const retries = options.retries === true || offer?.rollout?.isBack === true
@@ -97,10 +97,9 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   })
   const behind = cluster.filter(({ seen }) => seen?.version !== version)
   for (const line of held) print(line)
+  const mayLackFixes = options.goesBack || held.length > 0 || Boolean(folder.settings.hold?.length)
   if (behind.length === 0)
-    return print(
-      `All machines run ${version}${held.length === 0 && !options.goesBack ? ', which is up to date' : ''}.`,
-    )
+    return print(`All machines run ${version}${mayLackFixes ? '' : ', which is up to date'}.`)
   if (!options.isNow) {
     const when = windowWords(folder.settings)
     return print(
@@ -129,6 +128,11 @@ async function needFit(
     throw new UserError(`${lacking.machine.name} lacks the new root key`, 'run `orlop cluster apply` first')
   if (folder.exposedBy !== undefined && !options.goesBack) refuse([exposedLine(folder.exposedBy)])
   if (options.isLocked && !isHere) throw new UserError('--locked is for a cluster with "builder: here"')
+  if (options.isLocked && !options.goesBack && folder.settings.hold?.length)
+    throw new UserError(
+      '--locked takes the packages that came with Orlop, and cannot obey "hold" in cluster.yml',
+      'leave one of them out',
+    )
   if (options.retries && (isHere || options.goesBack))
     throw new UserError(
       '--retry ends the holds of a builder',
@@ -161,6 +165,7 @@ async function releaseHere(
   session: Session,
   cluster: readonly Surveyed[],
   server: Machine,
+  rollout: Offer['rollout'],
   { goesBack, isQuick, isLocked, skipsRehearsal }: UpdateOptions,
 ): Promise<void> {
   const { releases, root, progress, signal, rehearse = needRehearsal } = session
@@ -173,11 +178,9 @@ async function releaseHere(
     await push(session, server)
     if (goesBack) return
     const offered = await releases.offered()
-    const wish = {
-      isQuick,
-      packages: { isLocked, holds: ownersWishes(session.folder.settings.hold) },
-      taken: running,
-    }
+    const holds = ownersWishes(session.folder.settings.hold)
+    const baseline = holds.length > 0 && (await releases.contentsOf(heldRelease(rollout, running)))
+    const wish = { isQuick, packages: { isLocked, holds, ...(baseline && { baseline }) }, taken: running }
     const next = await releases.make(await builderIn(session, cluster), wish)
     const former = commonVersion(running)!
     if (
