@@ -294,6 +294,10 @@ t.test(
     const rig = await holding('update --now', 'update --back --now')
     t.notMatch((await rig.must('update')).printed.join('\n'), 'up to date')
     await refuses(t, rig, 'update --locked', /cannot obey "hold"/)
+    rig.world.at(2).version = release(7)
+    const typed = await rig.type('update')
+    t.match(typed.error, /"hold" cannot keep the packages of release 2026.101.7/)
+    t.strictSame(rollOuts(typed), [], 'no other release stands in for one that is lost')
   },
 )
 

@@ -4,6 +4,7 @@ import { heldLines } from '#lib/fixes/judge.ts'
 import { printable } from '#lib/printable.ts'
 import type { Group, ReleaseList } from '../../../update-engine/server/api.ts'
 import { Cache } from '../../cache/host/cache.ts'
+import type { Contents } from '../../refresh/compare.ts'
 import { ownersWishes } from '../../refresh/hold.ts'
 import { needRehearsal } from '../../refresh/host/rehearse.ts'
 import { FAILURE } from '../builder/job.ts'
@@ -179,7 +180,7 @@ async function releaseHere(
     if (goesBack) return
     const offered = await releases.offered()
     const holds = ownersWishes(session.folder.settings.hold)
-    const baseline = holds.length > 0 && (await releases.contentsOf(heldRelease(rollout, running)))
+    const baseline = holds.length > 0 && (await needContents(session, heldRelease(rollout, running)!))
     const wish = { isQuick, packages: { isLocked, holds, ...(baseline && { baseline }) }, taken: running }
     const next = await releases.make(await builderIn(session, cluster), wish)
     const former = commonVersion(running)!
@@ -205,6 +206,16 @@ async function releaseHere(
   } finally {
     await releases.dropDraft()
   }
+}
+
+/** Another release must not stand in for a lost one, since it may have the bad version or an older one. */
+async function needContents({ releases }: Session, version: string): Promise<Contents> {
+  const contents = await releases.contentsOf(version)
+  if (contents !== undefined) return contents
+  throw new UserError(
+    `"hold" cannot keep the packages of release ${printable(version)}, because that release is lost`,
+    'run the command on a computer that has it, or take "hold" out of cluster.yml',
+  )
 }
 
 /** The builder has the keys, so a colleague who lacks them can update too. It returns a line for each hold. */
