@@ -8,6 +8,7 @@ import { runTool, tryTool } from '#lib/host/run.ts'
 import { HOST_FROM_GUEST } from '../../build/vm/cluster/host/discovery.ts'
 import { freePort } from '../bench/etcd/host/stage.ts'
 import { until } from '../fleet/lib/live.ts'
+import { SERVICES } from '../vm/servers/lib/addresses.ts'
 import { fromConda, OffsiteServer, resticTools, S3_KEYS } from './offsite.ts'
 import { testCertificate } from './tls/certificates.ts'
 
@@ -17,7 +18,7 @@ const LOGIN_MS_MAX = 60_000
 /** The user's own settings must not lead a test to other storage. */
 const FOREIGN = /^(AWS|RCLONE|RESTIC|MC|WEED)_|_proxy$/i
 
-export const CERTIFICATE = testCertificate('storage', { hosts: ['127.0.0.1', HOST_FROM_GUEST] })
+export const CERTIFICATE = testCertificate('storage', { hosts: ['127.0.0.1', HOST_FROM_GUEST, SERVICES] })
 
 export type Login = typeof S3_KEYS
 type Programs = Record<keyof typeof PACKAGES, string>

@@ -14,6 +14,12 @@ export function commandsOf(page: string): string[] {
     .filter(line => COMMAND.test(line))
 }
 
+/** `promptedOf` gives the commands of a page that follow a `$`, each on one line. */
+function promptedOf(page: string): string[] {
+  const text = readFileSync(join(DOCS, page), 'utf8').replaceAll(/ \\\n +/g, ' ')
+  return text.match(/(?<=^ *\$ ).*/gm) ?? []
+}
+
 /**
  * `typed` gives the one command of a page that begins so, or is just that. A test that runs it runs what the page says;
  * test/tidy/manual.test.ts finds the commands that no test asks for.
@@ -21,7 +27,9 @@ export function commandsOf(page: string): string[] {
  * @throws Error when the page has none or several
  */
 export function typed(page: string, beginning: string): string {
-  const found = commandsOf(page).filter(line => line.startsWith(beginning))
+  const found = [...new Set([...commandsOf(page), ...promptedOf(page)])].filter(line =>
+    line.startsWith(beginning),
+  )
   const [only] = found.includes(beginning) ? [beginning] : found
   if (only !== undefined && (found.length === 1 || only === beginning)) return only
   throw new Error(`docs/${page} has ${found.length} commands that begin with '${beginning}'`)

@@ -30,12 +30,21 @@ export interface Visit {
   serial: string
 }
 
+export interface Asking {
+  ca?: string
+  headers?: object
+  method?: string
+  body?: string
+  signal?: AbortSignal
+  localAddress?: string
+}
+
 /** `visit` asks for a URL at an address and port, whatever its name would lead to. */
 export async function visit(
   url: string,
   host: string,
   port: number,
-  more: { ca?: string; headers?: object; method?: string; signal?: AbortSignal; localAddress?: string } = {},
+  { body, ...more }: Asking = {},
 ): Promise<Visit> {
   const { protocol, hostname, pathname, search } = new URL(url)
   const headers = { host: hostname, ...more.headers }
@@ -48,7 +57,7 @@ export async function visit(
     servername: hostname,
     agent: false,
   }
-  const [answer] = await once((protocol === 'https:' ? requestTls : request)(options).end(), 'response')
+  const [answer] = await once((protocol === 'https:' ? requestTls : request)(options).end(body), 'response')
   const serial = (answer.socket as TLSSocket).getPeerCertificate?.().serialNumber ?? ''
   return { status: answer.statusCode, headers: answer.headers, serial, body: await text(answer) }
 }

@@ -42,8 +42,22 @@ function units(schedule: string, variables: Record<string, string>): string {
   return `coreos:\n  etcd2:\n    heartbeat-interval: 300\n    election-timeout: 2000\n  units:\n${items.join('')}`
 }
 
+/** `askGroup` returns the command by which the builder asks its update server about the machines. */
+function askGroup({ address }: Server, rest: string): string {
+  return `sudo curl -fsS -H @/var/lib/orlop/cluster/update-token http://${address}:2386/api/v1/groups/stable${rest}`
+}
+
+/** `shortenSoak` returns the command by which the half hour between the first machine and the others becomes a minute. */
+export function shortenSoak(builder: Server): string {
+  return askGroup(builder, `/policy -X PATCH -d '${JSON.stringify(SOAK)}'`)
+}
+
 /** `slowly` waits through a night, and through errors. */
-async function slowly<T>(what: string, eachMs: number, find: () => Promise<T | undefined>): Promise<T> {
+export async function slowly<T>(
+  what: string,
+  eachMs: number,
+  find: () => Promise<T | undefined>,
+): Promise<T> {
   let last: unknown
   for (const endAt = Date.now() + patience(NIGHT_MS_MAX); Date.now() < endAt; await pause(eachMs)) {
     const found = await find().catch(error => {
@@ -95,13 +109,8 @@ export async function openScene(t: Test, memoryMib: number[], flags: string[]) {
   const created = await ann.said('create', ...servers.map(({ dest }) => dest), ...flags, ...deploy)
   await ann.said('fleetctl', 'alerts', '--yes', '--to', `http://${await site.expose(ntfy.port)}/${TOPIC}`)
   const on = (index: number, command: string) => ann.ssh(`core@${servers[index]!.address}`, command)
-  const group = (index: number, rest: string) =>
-    on(
-      index,
-      `sudo curl -fsS -H @/var/lib/orlop/cluster/update-token http://${servers[index]!.address}:2386/api/v1/groups/stable${rest}`,
-    )
-  /** The half hour between the first machine and the others becomes a minute. */
-  const hurry = (index: number) => group(index, `/policy -X PATCH -d '${JSON.stringify(SOAK)}'`)
+  const group = (index: number, rest: string) => on(index, askGroup(servers[index]!, rest))
+  const hurry = (index: number) => on(index, shortenSoak(servers[index]!))
   await hurry(0)
   for (const server of servers)
     await eventually('the page', async () => (await site.visit(URL, server)).status === 200)

@@ -1,15 +1,12 @@
 // Three stock Debian servers become a cluster that serves an app by HTTPS, by one command of the installed package.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { cp, mkdir, symlink } from 'node:fs/promises'
-import { createServer } from 'node:net'
+import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import type { BackupRow } from '#lib/apps/backup/shapes.ts'
 import { sha256File } from '../../../build/host/image.ts'
-import { findCompose, findDocker } from '../../compat/lib/compose.ts'
 import { ROOT } from '../lib/image.ts'
+import { lendDocker } from './lib/docker.ts'
 import { installPackage, NO_BUILDER, Operator, openSite, PASSPHRASE } from './lib/operator.ts'
 import { eventually, inOrder, siteFile } from './lib/steps.ts'
 
@@ -18,29 +15,6 @@ const URL = 'https://reader.test/healthcheck'
 /** Whatever a command could change on a machine without being seen in the folder. */
 const STATE = `cat /proc/sys/kernel/random/boot_id; systemctl show -p InvocationID etcd fleet mesh ingress update-server
 docker ps -q --no-trunc | sort; sudo find /etc /var/lib/coreos-install /var/lib/orlop/cluster -type f -printf '%p %T@\\n' | sort`
-
-/** A Docker daemon needs root, so the user's computer borrows that of a machine, once there is one. */
-async function lendDocker(t, { env, user }, destination) {
-  const [socket, config] = [join(user.home, 'docker.sock'), join(user.home, 'docker')]
-  let hasBase = false
-  const run = (command, stdio) => spawn('ssh', ['-o', 'BatchMode=yes', destination, command], { env, stdio })
-  const relay = createServer({ pauseOnConnect: true }, async connection => {
-    // BuildKit does not ask a registry mirror without TLS.
-    if (!hasBase) hasBase = (await once(run('docker pull nginx', 'ignore'), 'exit'))[0] === 0
-    run('docker system dial-stdio', [connection, connection, 'ignore']).on('spawn', () =>
-      connection.destroy(),
-    )
-  })
-  await once(relay.listen(socket), 'listening')
-  t.teardown(() => void relay.close())
-  await mkdir(join(config, 'cli-plugins'), { recursive: true })
-  await symlink(join(await findCompose(), 'docker-compose'), join(config, 'cli-plugins/docker-compose'))
-  Object.assign(env, {
-    DOCKER_HOST: `unix://${socket}`,
-    DOCKER_CONFIG: config,
-    PATH: `${env.PATH}:${await findDocker()}`,
-  })
-}
 
 t.setTimeout(0)
 

@@ -26,7 +26,13 @@ const ANSWERS: readonly [RegExp, string][] = [
   [/(New passphrase for the (?:keys|new key)|Repeat the passphrase|Passphrase of \S+): $/, PASSPHRASE],
   [/Turn the firewall on, .* \[Y\/n\] $/, ''],
   [/Type "(.*)" to go on: $/, '$1'],
+  [/\? \[y\/N\] $/, 'y'],
 ]
+
+interface Kill {
+  at: RegExp
+  afterMs: number
+}
 
 export interface Typed {
   status: number
@@ -134,13 +140,23 @@ export class Operator {
    *
    * @param kill ends the command and its children without warning, so long after the screen shows these words
    */
-  async type(words: readonly string[], kill?: { at: RegExp; afterMs: number }): Promise<Typed> {
+  type(words: readonly string[], kill?: Kill): Promise<Typed> {
     const args = ['-c', 'echo $$; exec "$@"', 'sh', process.execPath, this.#command, 'cluster', ...words]
     const terminal = Terminal.spawn(
       { file: 'sh', args, env: this.env as Record<string, string> },
       { cwd: this.folder, columns: 200 },
     )
-    console.log(`# ${this.#name}$ orlop cluster ${words.join(' ')}`)
+    return this.#follow(terminal, `orlop cluster ${words.join(' ')}`, kill)
+  }
+
+  /** Like `type`, for a line of shell in which `orlop` is the installed command. */
+  enter(line: string): Promise<Typed> {
+    return this.#follow(this.#spawnShell(`echo $$\n${line}`), line)
+  }
+
+  /** The terminal's first line is the ID of its process group. */
+  async #follow(terminal: Terminal, title: string, kill?: Kill): Promise<Typed> {
+    console.log(`# ${this.#name}$ ${title.replaceAll('\n', '\n# ')}`)
     const lines: string[] = []
     let [open, pid] = ['', 0]
     let killer: NodeJS.Timeout | undefined
@@ -170,17 +186,18 @@ export class Operator {
 
   /** Types a line of shell, in which `orlop` is the installed command, and answers its questions. */
   shell(line: string): Terminal {
-    const env = { ...this.env, PATH: `${this.env.PATH}:${dirname(this.#command)}` }
-    const terminal = Terminal.spawn(
-      { file: 'sh', args: ['-c', line], env },
-      { cwd: this.folder, columns: 200 },
-    )
+    const terminal = this.#spawnShell(line)
     let open = ''
     terminal.onData(data => {
       open = (open + data).split('\n').at(-1)!.split(ERASE).at(-1)!
       answer(terminal, open)
     })
     return terminal
+  }
+
+  #spawnShell(line: string): Terminal {
+    const env = { ...this.env, PATH: `${this.env.PATH}:${dirname(this.#command)}` }
+    return Terminal.spawn({ file: 'sh', args: ['-c', line], env }, { cwd: this.folder, columns: 200 })
   }
 
   /** Returns the screen of a command that must succeed. */

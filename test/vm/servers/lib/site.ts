@@ -14,7 +14,7 @@ import { silent } from '#lib/progress.ts'
 import { TIME_FACTOR_FILE } from '#lib/time/factor.ts'
 import { applicationRegistry } from '../../../../build/vm/registry/host/applications.ts'
 import { registryServer } from '../../../../build/vm/registry/host/folder.ts'
-import { type Visit, visit } from '../../../apps/lib/proxies.ts'
+import { type Asking, type Visit, visit } from '../../../apps/lib/proxies.ts'
 import { Pebble } from '../../../compat/lib/ingress.ts'
 import { testCertificate } from '../../../lib/tls/certificates.ts'
 import { openLaboratory, ROOT } from '../../lib/image.ts'
@@ -114,8 +114,9 @@ export class Site {
   }
 
   /** `visit` asks a server for a URL, as a browser does whose DNS names that server. */
-  visit(url: string, server: Server): Promise<Visit> {
+  visit(url: string, server: Server, more: Asking = {}): Promise<Visit> {
     return visit(url, LOOPBACK, server.hostPort(url.startsWith('https') ? 443 : 80), {
+      ...more,
       ca: this.#roots.join('\n'),
       signal: AbortSignal.timeout(VISIT_MS_MAX),
     })

@@ -1,0 +1,94 @@
+// The two apps of the year: their files, the request that writes a row, and the query that lists the rows.
+
+import { cp } from 'node:fs/promises'
+import { join } from 'node:path'
+import { parse, stringify } from 'yaml'
+import { ROOT } from '../lib/image.ts'
+import type { Operator } from '../servers/lib/operator.ts'
+
+const TOKEN = 'only-for-the-test'
+export const JOB_EACH_MS = 5 * 60_000
+export const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
+
+const TIMED_JOB = {
+  image: 'postgres:17',
+  env_file: 'reader.env',
+  command: `sh -c 'psql "$$DATABASE_URL" -c "create table if not exists runs (at timestamptz); insert into runs values (now())"'`,
+  depends_on: ['db'],
+  deploy: {
+    replicas: 0,
+    labels: { 'swarm.cronjob.enable': 'true', 'swarm.cronjob.schedule': '*/5 * * * *' },
+  },
+}
+
+/** As in the files that people copy, WordPress has no health check. */
+const BLOG = `services:
+  wordpress:
+    image: wordpress:6
+    restart: always
+    depends_on: {db: {condition: service_healthy}}
+    environment: {WORDPRESS_DB_HOST: db, WORDPRESS_DB_NAME: notes, WORDPRESS_DB_USER: writer, WORDPRESS_DB_PASSWORD: hush-hush}
+    volumes: ["html:/var/www/html"]
+    labels: {io.containers.autoupdate: registry, com.centurylinklabs.watchtower.cooldown-delay: "0"}
+  db:
+    image: mariadb:11
+    restart: always
+    environment: {MARIADB_DATABASE: notes, MARIADB_USER: writer, MARIADB_PASSWORD: hush-hush}
+    healthcheck: {test: [CMD, healthcheck.sh], interval: 30s, timeout: 1m, start_period: 5m}
+    volumes: ["db:/var/lib/mysql"]
+volumes: {html: , db: }
+`
+
+/** The plug-in lies in a volume, so an answer with its header also shows that the files are there. */
+const PLUGIN = `<?php
+header('X-Image: ' . (getenv('IMAGE') ?: 'first'));
+add_filter('wp_is_comment_flood', '__return_false', 99);
+add_filter('notify_moderator', '__return_false');
+`
+
+export const INSTALLATION = new URLSearchParams({
+  weblog_title: 'Notes',
+  user_name: 'owner',
+  admin_email: 'owner@example.com',
+  admin_password: 'hush-admin',
+  admin_password2: 'hush-admin',
+}).toString()
+
+export const psql = (query: string) => `orlop exec -T reader db psql -U postgres -Atc "${query}"`
+export const ADD_TOKEN = psql(
+  `insert into api_keys (user_id, token, description) select id, '${TOKEN}', 'test' from users`,
+)
+
+export const APPS = {
+  reader: {
+    host: 'reader.example.com',
+    eachMs: 5_000,
+    path: '/v1/categories',
+    writing: (row: string) => ({ headers: { 'x-auth-token': TOKEN }, body: JSON.stringify({ title: row }) }),
+    acknowledged: 201,
+    list: psql('select title from categories'),
+  },
+  blog: {
+    host: 'blog.example.com',
+    // An emulated machine takes seconds for each page of WordPress.
+    eachMs: 30_000,
+    path: '/wp-comments-post.php',
+    writing: (comment: string) => ({
+      headers: FORM,
+      body: `${new URLSearchParams({ comment, author: 'visitor', email: 'visitor@example.com', comment_post_ID: '1' })}`,
+    }),
+    acknowledged: 302,
+    list: `orlop exec -T blog db mariadb -Ne 'select comment_content from notes.wp_comments'`,
+  },
+}
+
+export type AppName = keyof typeof APPS
+
+/** `writeProjects` puts test/demo/reader with a timed job into the owner's folder, and WordPress into `blog` below it. */
+export async function writeProjects(owner: Operator): Promise<void> {
+  await cp(join(ROOT, 'test/demo/reader'), owner.folder, { recursive: true })
+  const reader = { name: 'reader', ...parse(await owner.read('compose.yaml')) }
+  reader.services.tally = TIMED_JOB
+  reader.services.app.environment = { CREATE_ADMIN: 1, ADMIN_USERNAME: 'admin', ADMIN_PASSWORD: TOKEN }
+  await owner.write({ 'compose.yaml': stringify(reader), 'blog/compose.yaml': BLOG, 'blog/year.php': PLUGIN })
+}

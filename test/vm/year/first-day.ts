@@ -1,0 +1,100 @@
+// The first day: three stock servers become a cluster with both apps and every protection, by the manual's commands.
+
+import { isDeepStrictEqual } from 'node:util'
+import type { Test } from 'tap'
+import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
+import type { AppBody } from '#lib/apps/shapes.ts'
+import { lookUp } from '../../apps/lib/dns/visitor.ts'
+import { typed } from '../../lib/manual.ts'
+import { lendDocker } from '../servers/lib/docker.ts'
+import { eventually } from '../servers/lib/steps.ts'
+import { ADD_TOKEN, APPS, FORM, INSTALLATION, writeProjects } from './apps.ts'
+import { enter, told, untilJson } from './owner.ts'
+import type { Year } from './scene.ts'
+
+/** It is not the builder, whose death test/vm/builder has. */
+export const HOME = 'core-02'
+
+/** `untilServed` waits until both names have just the living servers' addresses, and each of those serves both apps. */
+export async function untilServed({ site, provider, living }: Year): Promise<void> {
+  const addresses = living.map(({ address }) => address).sort()
+  for (const [{ host }, path] of [
+    [APPS.reader, '/healthcheck'],
+    [APPS.blog, '/'],
+  ] as const) {
+    await eventually(`the addresses of ${host}`, async () =>
+      isDeepStrictEqual((await lookUp(host, provider.dnsPort)).map(one => one.address).sort(), addresses),
+    )
+    for (const server of living)
+      await eventually(
+        `${host} on ${server.name}`,
+        async () => (await site.visit(`https://${host}${path}`, server)).status === 200,
+      )
+  }
+}
+
+/** `untilProtected` waits until each app has a tested backup in both places, and can fail over. */
+export async function untilProtected(year: Year): Promise<void> {
+  await untilJson<BackupsBody>(
+    year,
+    'orlop backups',
+    'tested backups in both places',
+    ({ apps }) => apps.length === 2 && apps.every(({ test, offsite }) => test && offsite),
+  )
+  for (const app of Object.keys(APPS))
+    await untilJson<AppBody>(
+      year,
+      `orlop apps ${app}`,
+      `the failover of ${app}`,
+      ({ failover }) => failover?.state === 'ready',
+    )
+}
+
+/** `firstDay` returns the steps. `scene` ends what they start. */
+export const firstDay = (scene: Test, year: Year): Record<string, (t: Test) => Promise<void>> => ({
+  async 'one command makes a cluster that runs reader behind its firewall'(t) {
+    const { owner, servers, authority } = year
+    await writeProjects(owner)
+    await lendDocker(scene, owner, `core@${servers[2]!.address}`)
+    // An emulated builder would compress each release for twenty minutes, and the site has no way to Let's Encrypt.
+    const more = `--quick -- --home ${HOME} --acme ${authority.url}`
+    const said = await enter(year, `${typed('production.md', 'orlop cluster create')} ${more}`, {
+      '=web:80': '=front',
+    })
+    t.match(said, /core-01 .*builds and serves the updates.*Firewall: on\..*reader runs revision 1/s)
+  },
+  async 'alerts, off-site backups, DNS and a key for CI are set'(t) {
+    await enter(year, typed('production.md', 'orlop alerts --to'))
+    await told(year, /test/)
+    t.match(await enter(year, typed('production.md', 'orlop backups --to')), /^protected: /m)
+    await enter(year, typed('dns.md', 'orlop dns --provider'))
+    await enter(year, typed('ci.md', 'ssh-keygen'))
+    await enter(year, typed('ci.md', 'mkdir'))
+    t.match(await enter(year, typed('ci.md', 'orlop cluster apply')), '+ deploy key github for reader')
+    await enter(year, ADD_TOKEN)
+  },
+  async 'WordPress is deployed, and installed through its route'(t) {
+    const { site, servers, authority } = year
+    const { host } = APPS.blog
+    const flags = `--route ${host}=wordpress:80 --home ${HOME} --acme ${authority.url}`
+    t.match(await enter(year, `cd blog && orlop deploy ${flags}`), 'blog runs revision 1')
+    await enter(year, 'orlop cp blog blog/year.php wordpress:/var/www/html/wp-content/mu-plugins')
+    await eventually(
+      'the way to the installation',
+      async () => (await site.visit(`https://${host}/`, servers[0]!)).status === 302,
+    )
+    const asking = { method: 'POST', headers: FORM, body: INSTALLATION }
+    t.match(
+      (await site.visit(`https://${host}/wp-admin/install.php?step=2`, servers[0]!, asking)).body,
+      '<h1>Success!',
+    )
+    await untilServed(year)
+  },
+  async 'both apps can fail over'(t) {
+    for (const app of Object.keys(APPS))
+      await enter(year, typed('failover.md', 'orlop backups shop --failover'), { shop: app })
+    await untilProtected(year)
+    await enter(year, 'orlop backups')
+    t.match(await enter(year, typed('production.md', 'orlop cluster status')), /^firewall: on/m)
+  },
+})
