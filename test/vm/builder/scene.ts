@@ -11,6 +11,7 @@ import { Ntfy } from '../../lib/ntfy.ts'
 import { patience } from '../../lib/pace.ts'
 import { installPackage, Operator, openSite } from '../servers/lib/operator.ts'
 import type { Server } from '../servers/lib/server.ts'
+import type { Site } from '../servers/lib/site.ts'
 import { eventually, siteFile } from '../servers/lib/steps.ts'
 import { Balancer } from '../updates/balancer.ts'
 import { Schedule, scheduledUnits } from './schedule.ts'
@@ -73,6 +74,10 @@ async function restartsOf(servers: readonly Server[]): Promise<number> {
   return consoles.join().split('reboot: Restarting system').length - 1
 }
 
+export function rentServer(site: Site, { user }: Operator, memoryMib: number): Promise<Server> {
+  return site.rent({ key: user.publicKey, memoryMib, cpus: memoryMib > 1024 ? 2 : 1, diskGib: 16 })
+}
+
 /** `rentServers` returns when the servers run Debian. `memoryMib` has a number for each. */
 export async function rentServers(t: Test, memoryMib: number[]) {
   const site = await openSite(t)
@@ -89,10 +94,7 @@ export async function rentServers(t: Test, memoryMib: number[]) {
     'cluster/image/keys/mirror.asc': debian.key.armored,
   })
   const servers: Server[] = []
-  for (const mib of memoryMib)
-    servers.push(
-      await site.rent({ key: ann.user.publicKey, memoryMib: mib, cpus: mib > 1024 ? 2 : 1, diskGib: 16 }),
-    )
+  for (const mib of memoryMib) servers.push(await rentServer(site, ann, mib))
   for (const server of servers) await server.untilLogin()
   return { site, debian, ntfy, schedule, ann, servers }
 }

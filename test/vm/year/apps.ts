@@ -1,13 +1,15 @@
-// The two apps of the year: their files, the request that writes a row, and the query that lists the rows.
+// The apps of the year: their files, their visitors' requests, and the queries that list the rows which those write.
 
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
+import type { Asking } from '../../apps/lib/proxies.ts'
 import { ROOT } from '../lib/image.ts'
 import type { Operator } from '../servers/lib/operator.ts'
 
 const TOKEN = 'only-for-the-test'
-export const JOB_EACH_MS = 5 * 60_000
+const JOB_MINUTES = 5
+export const JOB_EACH_MS = JOB_MINUTES * 60_000
 export const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
 
 const TIMED_JOB = {
@@ -17,7 +19,7 @@ const TIMED_JOB = {
   depends_on: ['db'],
   deploy: {
     replicas: 0,
-    labels: { 'swarm.cronjob.enable': 'true', 'swarm.cronjob.schedule': '*/5 * * * *' },
+    labels: { 'swarm.cronjob.enable': 'true', 'swarm.cronjob.schedule': `*/${JOB_MINUTES} * * * *` },
   },
 }
 
@@ -37,6 +39,10 @@ const BLOG = `services:
     healthcheck: {test: [CMD, healthcheck.sh], interval: 30s, timeout: 1m, start_period: 5m}
     volumes: ["db:/var/lib/mysql"]
 volumes: {html: , db: }
+`
+
+const WWW = `services:
+  web: {image: busybox, init: true, command: sh -c 'echo hello > /tmp/index.html; exec httpd -f -h /tmp'}
 `
 
 /** The plug-in lies in a volume, so an answer with its header also shows that the files are there. */
@@ -59,36 +65,66 @@ export const ADD_TOKEN = psql(
   `insert into api_keys (user_id, token, description) select id, '${TOKEN}', 'test' from users`,
 )
 
+interface App {
+  host: string
+  /** A page that answers 200 when the app works. */
+  page: string
+  eachMs: number
+  request(row: string): { path: string } & Asking
+  /** The status of a good answer to it. */
+  acknowledged: number
+  /** The command that prints the rows. Absent for an app without data. */
+  list?: string
+}
+
 export const APPS = {
   reader: {
     host: 'reader.example.com',
+    page: '/healthcheck',
     eachMs: 5_000,
-    path: '/v1/categories',
-    writing: (row: string) => ({ headers: { 'x-auth-token': TOKEN }, body: JSON.stringify({ title: row }) }),
+    request: title => ({
+      ...{ method: 'POST', path: '/v1/categories' },
+      headers: { 'x-auth-token': TOKEN },
+      body: JSON.stringify({ title }),
+    }),
     acknowledged: 201,
     list: psql('select title from categories'),
   },
   blog: {
     host: 'blog.example.com',
+    page: '/',
     // An emulated machine takes seconds for each page of WordPress.
     eachMs: 30_000,
-    path: '/wp-comments-post.php',
-    writing: (comment: string) => ({
-      headers: FORM,
+    request: comment => ({
+      ...{ method: 'POST', path: '/wp-comments-post.php', headers: FORM },
       body: `${new URLSearchParams({ comment, author: 'visitor', email: 'visitor@example.com', comment_post_ID: '1' })}`,
     }),
     acknowledged: 302,
     list: `orlop exec -T blog db mariadb -Ne 'select comment_content from notes.wp_comments'`,
   },
-}
+  www: {
+    host: 'www.example.com',
+    page: '/',
+    eachMs: 3_000,
+    request: () => ({ path: '/' }),
+    acknowledged: 200,
+  },
+} satisfies Record<string, App>
+
+export const WITH_DATA = ['reader', 'blog'] as const
 
 export type AppName = keyof typeof APPS
 
-/** `writeProjects` puts test/demo/reader with a timed job into the owner's folder, and WordPress into `blog` below it. */
+/** `writeProjects` puts test/demo/reader with a timed job into the owner's folder, and the other apps into folders below it. */
 export async function writeProjects(owner: Operator): Promise<void> {
   await cp(join(ROOT, 'test/demo/reader'), owner.folder, { recursive: true })
   const reader = { name: 'reader', ...parse(await owner.read('compose.yaml')) }
   reader.services.tally = TIMED_JOB
   reader.services.app.environment = { CREATE_ADMIN: 1, ADMIN_USERNAME: 'admin', ADMIN_PASSWORD: TOKEN }
-  await owner.write({ 'compose.yaml': stringify(reader), 'blog/compose.yaml': BLOG, 'blog/year.php': PLUGIN })
+  await owner.write({
+    'compose.yaml': stringify(reader),
+    'blog/compose.yaml': BLOG,
+    'blog/year.php': PLUGIN,
+    'www/compose.yaml': WWW,
+  })
 }

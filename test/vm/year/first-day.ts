@@ -1,4 +1,4 @@
-// The first day: three stock servers become a cluster with both apps and every protection, by the manual's commands.
+// The first day: three stock servers become a cluster with its apps and every protection, by the manual's commands.
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
@@ -8,27 +8,24 @@ import { lookUp } from '../../apps/lib/dns/visitor.ts'
 import { typed } from '../../lib/manual.ts'
 import { lendDocker } from '../servers/lib/docker.ts'
 import { eventually } from '../servers/lib/steps.ts'
-import { ADD_TOKEN, APPS, FORM, INSTALLATION, writeProjects } from './apps.ts'
+import { ADD_TOKEN, APPS, FORM, INSTALLATION, WITH_DATA, writeProjects } from './apps.ts'
 import { enter, told, untilJson } from './owner.ts'
 import type { Year } from './scene.ts'
 
 /** It is not the builder, whose death test/vm/builder has. */
 export const HOME = 'core-02'
 
-/** `untilServed` waits until both names have just the living servers' addresses, and each of those serves both apps. */
+/** `untilServed` waits until all names have just the living servers' addresses, and each of those serves each app. */
 export async function untilServed({ site, provider, living }: Year): Promise<void> {
   const addresses = living.map(({ address }) => address).sort()
-  for (const [{ host }, path] of [
-    [APPS.reader, '/healthcheck'],
-    [APPS.blog, '/'],
-  ] as const) {
+  for (const { host, page } of Object.values(APPS)) {
     await eventually(`the addresses of ${host}`, async () =>
       isDeepStrictEqual((await lookUp(host, provider.dnsPort)).map(one => one.address).sort(), addresses),
     )
     for (const server of living)
       await eventually(
         `${host} on ${server.name}`,
-        async () => (await site.visit(`https://${host}${path}`, server)).status === 200,
+        async () => (await site.visit(`https://${host}${page}`, server)).status === 200,
       )
   }
 }
@@ -41,7 +38,7 @@ export async function untilProtected(year: Year): Promise<void> {
     'tested backups in both places',
     ({ apps }) => apps.length === 2 && apps.every(({ test, offsite }) => test && offsite),
   )
-  for (const app of Object.keys(APPS))
+  for (const app of WITH_DATA)
     await untilJson<AppBody>(
       year,
       `orlop apps ${app}`,
@@ -88,10 +85,14 @@ export const firstDay = (scene: Test, year: Year): Record<string, (t: Test) => P
       (await site.visit(`https://${host}/wp-admin/install.php?step=2`, servers[0]!, asking)).body,
       '<h1>Success!',
     )
+  },
+  async 'an app without data is deployed, and all machines serve all apps'(t) {
+    const flags = `--route ${APPS.www.host}=web:80 --acme ${year.authority.url}`
+    t.match(await enter(year, `cd www && orlop deploy ${flags}`), 'www runs revision 1')
     await untilServed(year)
   },
-  async 'both apps can fail over'(t) {
-    for (const app of Object.keys(APPS))
+  async 'the apps with data can fail over'(t) {
+    for (const app of WITH_DATA)
       await enter(year, typed('failover.md', 'orlop backups shop --failover'), { shop: app })
     await untilProtected(year)
     await enter(year, 'orlop backups')

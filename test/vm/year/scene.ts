@@ -60,8 +60,8 @@ export async function openYear(t: Test) {
       'https://checks.example.com/shop': `${hook}/ping/publish`,
       shop: 'reader',
     },
-    /** The rows that an app has acknowledged, and has not been seen to lose, with the times of their requests. */
-    rows: { reader: new Map(), blog: new Map() } as Record<AppName, Map<string, number>>,
+    /** The rows that an app has acknowledged, and has not been seen to lose, with the times of the answers. */
+    rows: { reader: new Map(), blog: new Map() } as Partial<Record<AppName, Map<string, number>>>,
     /** The numbers of the messages' lines that a step has expected. */
     expectedLines: new Set<number>(),
     /** The account of each step, for the end of the log. */

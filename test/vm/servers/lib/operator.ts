@@ -78,15 +78,16 @@ export class Operator {
   /** The folder where the commands are typed. */
   readonly folder: string
   readonly env: NodeJS.ProcessEnv
+  /** The path of this person's `orlop`. */
+  readonly command: string
   readonly #name: string
-  readonly #command: string
   readonly #watchers = new Map<RegExp, () => void>()
 
   private constructor(name: string, user: User, command: string, env: NodeJS.ProcessEnv) {
     this.#name = name
     this.user = user
     this.folder = join(user.home, 'project')
-    this.#command = command
+    this.command = command
     this.env = env
   }
 
@@ -141,7 +142,7 @@ export class Operator {
    * @param kill ends the command and its children without warning, so long after the screen shows these words
    */
   type(words: readonly string[], kill?: Kill): Promise<Typed> {
-    const args = ['-c', 'echo $$; exec "$@"', 'sh', process.execPath, this.#command, 'cluster', ...words]
+    const args = ['-c', 'echo $$; exec "$@"', 'sh', process.execPath, this.command, 'cluster', ...words]
     const terminal = Terminal.spawn(
       { file: 'sh', args, env: this.env as Record<string, string> },
       { cwd: this.folder, columns: 200 },
@@ -196,7 +197,7 @@ export class Operator {
   }
 
   #spawnShell(line: string): Terminal {
-    const env = { ...this.env, PATH: `${this.env.PATH}:${dirname(this.#command)}` }
+    const env = { ...this.env, PATH: `${this.env.PATH}:${dirname(this.command)}` }
     return Terminal.spawn({ file: 'sh', args: ['-c', line], env }, { cwd: this.folder, columns: 200 })
   }
 
