@@ -27,7 +27,6 @@ const MUTUAL: readonly string[] = [
   'daemons/cloudinit/{butane,ignition}',
   'daemons/cloudinit/{cloudconfig,source}',
   'daemons/cloudinit/{containerlinux,ignition}',
-  'daemons/cloudinit/{ignition,plan}',
   'daemons/cloudinit/{metadata,source}',
   'daemons/cloudinit/{plan,source}',
   'daemons/etcd/{member,snap}',

@@ -1,6 +1,5 @@
 import { posix } from 'node:path'
-import { escapePath } from '../ignition/steps.ts'
-import { plainPath } from '../plan/places.ts'
+import { escapePath, plainPath } from '../plan/places.ts'
 
 /** The parts of the system that had read their files before a configuration changed them. */
 export interface Concerns {

@@ -2,7 +2,7 @@ import { keyLine } from '../cloudconfig/sshkey.ts'
 import { checkUnitFile } from '../cloudconfig/unitfile.ts'
 import { Unpacker } from '../cloudconfig/unpack.ts'
 import type { View } from '../cloudconfig/view.ts'
-import { plainPath, whyImage, withoutLinks } from '../plan/places.ts'
+import { escapePath, plainPath, whyImage, withoutLinks } from '../plan/places.ts'
 import type { Content, FilesystemStep, Origin, Ownership, Step } from '../plan/plan.ts'
 import { type Finding, findingOf } from '../plan/report.ts'
 import { shown } from '../source/shown.ts'
@@ -10,6 +10,8 @@ import { bootSteps, withoutSystemVolumes } from './boot-disk.ts'
 import { type Language, modeOf } from './check.ts'
 import { ResourceError, readResource } from './resource.ts'
 import { volumeSteps } from './volumes.ts'
+
+export { escapePath }
 
 const FORMATS = ['ext4', 'xfs', 'btrfs', 'vfat', 'swap', 'none'] as const
 const KEY_SET = 'ignition'
@@ -281,19 +283,4 @@ function ownerOf(holder: View): Ownership {
     key => holder.map(key).text('name') ?? holder.map(key).integer('id')?.toString(),
   )
   return { user, group }
-}
-
-/** The name of a unit for a path (systemd-escape --path). */
-export function escapePath(path: string): string {
-  const plain = path.replaceAll(/\/+/g, '/').replaceAll(/^\/|\/$/g, '')
-  if (plain === '') return '-'
-  const bytes = Buffer.from(plain, 'utf8')
-  return [...bytes]
-    .map((byte, index) => {
-      const letter = String.fromCharCode(byte)
-      if (letter === '/') return '-'
-      const isPlain = /[A-Za-z0-9:_.]/.test(letter) && !(index === 0 && letter === '.')
-      return isPlain ? letter : `\\x${byte.toString(16).padStart(2, '0')}`
-    })
-    .join('')
 }

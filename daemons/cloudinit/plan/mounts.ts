@@ -1,7 +1,6 @@
 import { posix } from 'node:path'
-import { escapePath } from '../ignition/steps.ts'
 import { shown } from '../source/shown.ts'
-import { plainPath, realPlace, whyNoMountPoint } from './places.ts'
+import { escapePath, plainPath, realPlace, whyNoMountPoint } from './places.ts'
 import type { FilesystemStep, Plan, UnitStep } from './plan.ts'
 import { type Finding, findingOf } from './report.ts'
 

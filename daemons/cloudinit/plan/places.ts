@@ -82,3 +82,18 @@ export function whyNoMountPoint(path: string): string | undefined {
   if (path === SPARE || MOUNTABLE.includes(path.split('/')[1]!)) return undefined
   return `${start}: the root is read-only; use ${shown(`/mnt${path}`)}`
 }
+
+/** `escapePath` returns the name of a unit for a path, as `systemd-escape --path` does. */
+export function escapePath(path: string): string {
+  const plain = path.replaceAll(/\/+/g, '/').replaceAll(/^\/|\/$/g, '')
+  if (plain === '') return '-'
+  const bytes = Buffer.from(plain, 'utf8')
+  return [...bytes]
+    .map((byte, index) => {
+      const letter = String.fromCharCode(byte)
+      if (letter === '/') return '-'
+      const isPlain = /[A-Za-z0-9:_.]/.test(letter) && !(index === 0 && letter === '.')
+      return isPlain ? letter : `\\x${byte.toString(16).padStart(2, '0')}`
+    })
+    .join('')
+}

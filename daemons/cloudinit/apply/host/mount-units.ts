@@ -1,7 +1,6 @@
 import { unlink } from 'node:fs/promises'
-import { escapePath } from '../../ignition/steps.ts'
 import { type MountPoint, type MountUnit, mountUnitsOf, settingsOf } from '../../plan/mounts.ts'
-import { VAR_FOLDERS } from '../../plan/places.ts'
+import { escapePath, VAR_FOLDERS } from '../../plan/places.ts'
 import type { Plan, UnitStep } from '../../plan/plan.ts'
 import { type Disks, isNeededByDocker } from './disks.ts'
 import { applyLink, lstatIfThere } from './files.ts'

@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
-import { escapePath } from '../../../ignition/steps.ts'
 import { volumeNames } from '../../../plan/devices.ts'
+import { escapePath } from '../../../plan/places.ts'
 import type { LuksStep } from '../../../plan/plan.ts'
 import { formatWords, keyPath, needsFormat, openWords, whyKeyIsLost, withVolume } from '../../storage/luks.ts'
 import { describeHeld } from '../../wipes.ts'
