@@ -1,4 +1,5 @@
 import { printable } from '#lib/printable.ts'
+import { counted } from '#lib/text/words.ts'
 import { MEMORY_MIB } from '../vm/machine/plan.ts'
 import { formatBytes } from './terminal.ts'
 
@@ -25,8 +26,7 @@ export function judgeMemory(availableBytes: number, machines: number, eachMiB = 
   const name = 'memory'
   const availableMiB = Math.floor(availableBytes / MIB)
   const neededMiB = Math.max(BUILD_MIB, machines * (eachMiB + QEMU_MIB))
-  const users =
-    machines === 0 ? 'a build' : `${machines} machine${machines === 1 ? '' : 's'} of ${eachMiB} MiB`
+  const users = machines === 0 ? 'a build' : `${counted(machines, 'machine')} of ${eachMiB} MiB`
   const found = `${availableMiB} MiB available, about ${neededMiB} MiB needed for ${users}`
   if (availableMiB >= neededMiB) return { name, status: 'ok', found }
   const fitting = Math.floor(availableMiB / (eachMiB + QEMU_MIB))

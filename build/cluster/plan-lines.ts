@@ -1,3 +1,4 @@
+import { counted } from '#lib/text/words.ts'
 import type { Mounted } from './block-devices.ts'
 import { type Disk, gigabytes, hasSystem, partnersOf } from './disks.ts'
 import { membersWanted } from './etcd.ts'
@@ -5,6 +6,8 @@ import type { Login } from './logins.ts'
 import type { Planned, Stage } from './plan.ts'
 import type { Settings } from './settings.ts'
 import { shortWindowLine } from './window.ts'
+
+export { counted }
 
 const STAGES: Record<Stage, string> = {
   foreign: '',
@@ -147,9 +150,4 @@ function diskNotes(erased: readonly Disk[], { disks }: Planned['facts']): string
 function span(seconds: number): string {
   const [size, unit] = seconds >= 86_400 ? [86_400, 'day'] : seconds >= 3600 ? [3600, 'hour'] : [60, 'minute']
   return counted(Math.floor(seconds / size), unit)
-}
-
-/** `counted` writes a number with its noun. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

@@ -1,3 +1,4 @@
+import { jsonIn } from '#lib/object.ts'
 import { shellQuote } from '../vm/machine/arguments.ts'
 
 /** `Script` is text for a server's POSIX shell. Its name stands in messages. */
@@ -96,12 +97,8 @@ export function readSections(output: string): Record<string, string> {
 
 /** `jsonOf` reads what a server has printed. It returns undefined for anything but a JSON object. */
 export function jsonOf<T extends object>(text: string | undefined): Partial<T> | undefined {
-  try {
-    const value: unknown = JSON.parse(text ?? '')
-    return typeof value === 'object' && value !== null ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value = jsonIn(text ?? '')
+  return typeof value === 'object' && value !== null ? value : undefined
 }
 
 /** `linesOf` returns the lines of a section that are not empty. */

@@ -3,6 +3,7 @@ import { fixesLines, fixesTrouble, waitingFixes, warningsOf } from '#lib/fixes/j
 import type { Fix, Report } from '#lib/fixes/report.ts'
 import { DOCKER_ENV } from '#lib/mesh-files.ts'
 import { printable } from '#lib/printable.ts'
+import { tableLines } from '#lib/text/table.ts'
 import type { Status as AgentStatus } from '../../update-engine/agent/status.ts'
 import type { Group, Rollout } from '../../update-engine/server/api.ts'
 import { describeOrlop, type OrlopVersion } from '../version.ts'
@@ -281,14 +282,8 @@ export function statusLines(status: Status, nowMs: number): string[] {
       `${version ?? '-'}${waiting === null ? '' : `, restarts into ${waiting}`}`,
     ]),
   ]
-  const widths = rows[0]!.map((_, at) => Math.max(...rows.map(row => row[at]!.length)))
   return [
-    ...rows.map(row =>
-      row
-        .map((cell, at) => cell.padEnd(widths[at]!))
-        .join('  ')
-        .trimEnd(),
-    ),
+    ...tableLines(rows),
     ...orlopLines(status),
     ...firewallLines(status),
     `reboot lock: ${lock === null ? 'unknown' : lock.join(', ') || 'free'}`,

@@ -6,6 +6,7 @@
 
 import { ARCHITECTURES, type Arch, DEFAULT_ARCH, nodePackage } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { jsonIn } from '#lib/object.ts'
 import { isNodeVersion, type LockedNode } from '../deb/lock.ts'
 import { baseUrl, withoutPassword } from '../deb/mirrors.ts'
 import { compareNodeVersions, isLaterInLine, lineOf } from './versions.ts'
@@ -93,12 +94,7 @@ function laterReleases(text: string, from: string, name: string): Listed[] {
 
 function parseIndex(text: string, name: string): Listed[] {
   const invalid = new UserError(`${name}: is not an index of Node's releases`, MIRROR_HINT)
-  let rows: unknown
-  try {
-    rows = JSON.parse(text)
-  } catch {
-    throw invalid
-  }
+  const rows = jsonIn(text)
   if (!Array.isArray(rows)) throw invalid
   const releases = rows.flatMap(row => {
     const version = typeof row?.version === 'string' ? row.version.replace(/^v/, '') : undefined

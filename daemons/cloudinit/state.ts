@@ -1,3 +1,5 @@
+import { fieldsIn } from '#lib/object.ts'
+
 /** `AppliedState` records the configurations that were applied, in `applied.json` of the workspace. */
 export interface AppliedState {
   version: 1
@@ -12,15 +14,10 @@ export const NO_STATE: AppliedState = { version: 1, once: [] }
 
 /** `parseState` treats a damaged state as empty. At worst, a configuration is then applied again. */
 export function parseState(text: string | undefined): AppliedState {
-  if (text === undefined) return NO_STATE
-  try {
-    const value: unknown = JSON.parse(text)
-    if (typeof value !== 'object' || value === null || !('once' in value) || !Array.isArray(value.once))
-      return NO_STATE
-    return { version: 1, once: value.once.filter(digest => typeof digest === 'string') }
-  } catch {
-    return NO_STATE
-  }
+  const { once } = fieldsIn(text ?? '')
+  return Array.isArray(once)
+    ? { version: 1, once: once.filter(digest => typeof digest === 'string') }
+    : NO_STATE
 }
 
 /** The state after another configuration. */

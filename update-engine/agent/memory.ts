@@ -1,3 +1,4 @@
+import { jsonIn } from '#lib/object.ts'
 import { Fields, SHA256 } from '../release/fields.ts'
 import { VERSION } from '../release/version.ts'
 import type { SlotName } from '../slots/state.ts'
@@ -41,12 +42,7 @@ export const NO_MEMORY: Memory = { rollbackIndex: 0, installed: undefined, faile
 
 /** `decodeMemory` parses `state.json`. @throws UserError */
 export function decodeMemory(text: string, what: string): Memory {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    value = undefined // Refused below.
-  }
+  const value = jsonIn(text)
   const fields = new Fields(value, what)
   return {
     rollbackIndex: fields.integer('rollbackIndex', 0),

@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { jsonIn } from '#lib/object.ts'
 import { compareVersions } from '../release/version.ts'
 import type { MachineList, MachineRow, MachineState, ReasonCode } from './api.ts'
 import { type Machine, orderable } from './rollout/model.ts'
@@ -105,12 +106,7 @@ export function readLimit(text: string | null): number {
 }
 
 function readKey(text: string): Key {
-  let key: unknown
-  try {
-    key = JSON.parse(Buffer.from(text, 'base64url').toString('utf8'))
-  } catch {
-    key = undefined // Refused below.
-  }
+  const key = jsonIn(Buffer.from(text, 'base64url').toString('utf8'))
   if (Array.isArray(key) && key.length === 3 && typeof key[1] === 'string' && typeof key[2] === 'string')
     return [typeof key[0] === 'number' ? key[0] : String(key[0]), key[1], key[2]]
   throw new UserError('invalid after; use the value from the previous response')

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { unlessAbsent } from '#lib/host/files.ts'
+import { tableLines } from '#lib/text/table.ts'
 import { FILES } from '../../vm/machine/arguments.ts'
 import { Console } from '../../vm/machine/host/console.ts'
 import type { Boot } from '../../vm/machine/transcript.ts'
@@ -109,7 +110,7 @@ async function runState(folder: string): Promise<string> {
 
 /** Formats the machines as a table with a header line. */
 export function table(all: readonly MachineStatus[]): string[] {
-  const rows = [
+  return tableLines([
     ['NAME', 'STATE', 'ADDRESS', 'SLOT', 'VERSION', 'FIRMWARE', 'MEMORY', 'CPUS', 'SSH'],
     ...all.map(one => [
       one.name,
@@ -122,12 +123,5 @@ export function table(all: readonly MachineStatus[]): string[] {
       String(one.cpus),
       one.sshPort === undefined ? '-' : `127.0.0.1:${one.sshPort}`,
     ]),
-  ]
-  const widths = rows[0]!.map((_, column) => Math.max(...rows.map(row => row[column]!.length)))
-  return rows.map(row =>
-    row
-      .map((cell, column) => cell.padEnd(widths[column]!))
-      .join('  ')
-      .trimEnd(),
-  )
+  ])
 }

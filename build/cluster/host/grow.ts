@@ -1,11 +1,12 @@
 // `create` and `add`. They are one procedure, which does what is still missing.
 
 import { UserError } from '#lib/errors.ts'
+import { counted } from '#lib/text/words.ts'
 import { RELEASE_FILE } from '../../../update-engine/release/places.ts'
 import { gigabytes } from '../disks.ts'
 import { BUILD_TOOLS } from '../facts.ts'
 import { meansServer } from '../names.ts'
-import { counted, planLines } from '../plan-lines.ts'
+import { planLines } from '../plan-lines.ts'
 import { publicAddress } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { commonVersion } from '../versions.ts'

@@ -2,12 +2,15 @@ import { statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { errorCode, UserError } from '#lib/errors.ts'
 import type { Progress, Task } from '#lib/progress.ts'
+import { counted } from '#lib/text/words.ts'
 import type { Cache } from '../../cache/host/cache.ts'
 import { isNonFree, type LockedPackage, NON_FREE_FIRMWARE } from '../lock.ts'
 import { type Archive, escapePath, type Mirrors, withoutPassword } from '../mirrors.ts'
 import { type Snapshot, snapshotUrls } from '../snapshot.ts'
 import { Download } from './download.ts'
 import { PARALLEL_MAX, Transport } from './transport.ts'
+
+export { counted }
 
 /** A point release replaces dozens of packages, and a message is one line. */
 const NAMED_MAX = 3
@@ -61,11 +64,6 @@ export class SupersededError extends UserError {
 export function listPackages(packages: readonly LockedPackage[]): string {
   const names = packages.slice(0, NAMED_MAX).map(item => `${item.name} ${item.version}`)
   return `${names.join(', ')}${packages.length > NAMED_MAX ? ` and ${packages.length - NAMED_MAX} more` : ''}`
-}
-
-/** A number with its noun: `1 package`, `2 packages`. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
 /** Whether the cache has a package in full. */

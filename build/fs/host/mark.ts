@@ -22,7 +22,7 @@ export async function isUntouched(path: string, mark: Mark): Promise<boolean> {
   return now !== undefined && now.size === mark.size && now.mtimeMs === mark.mtimeMs
 }
 
-/** `readNote` reads a build's JSON note. A missing or damaged note gives undefined, which causes a rebuild. */
+/** `readNote` reads a JSON file of ours. A missing or damaged one gives undefined, so that the caller makes it again. */
 export async function readNote<T>(path: string): Promise<T | undefined> {
   try {
     return JSON.parse(await readFile(path, 'utf8')) as T

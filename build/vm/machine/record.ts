@@ -1,5 +1,6 @@
 import { ARCHS, type Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
+import { jsonIn } from '#lib/object.ts'
 import {
   DISK_BUSES,
   type DiskBus,
@@ -61,12 +62,8 @@ export function formatRecord(record: MachineRecord): string {
 export function parseRecord(text: string, path: string): MachineRecord {
   const bad = (what: string) =>
     new UserError(`${path}: ${what}`, 'remove the machine with `npm run orlop -- destroy NAME`')
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw bad('is not JSON')
-  }
+  const value = jsonIn(text)
+  if (value === undefined) throw bad('is not JSON')
   if (typeof value !== 'object' || value === null) throw bad('is not an object')
   const fields: Record<string, unknown> = { ...value }
   if (fields.version !== 1) throw bad(`version is ${JSON.stringify(fields.version)}, but only 1 is supported`)

@@ -1,4 +1,4 @@
-import { isObject } from '#lib/object.ts'
+import { isObject, jsonIn } from '#lib/object.ts'
 
 /**
  * The QEMU Machine Protocol as bytes and values: one JSON object per line in each direction (QEMU's
@@ -24,12 +24,8 @@ export function encodeCommand(name: string, args: Record<string, unknown> | unde
  * @throws Error naming what is wrong with a line that is not a message
  */
 export function decodeMessage(line: string): QmpMessage {
-  let value: unknown
-  try {
-    value = JSON.parse(line)
-  } catch {
-    throw new Error(`QMP: not JSON: ${excerpt(line)}`)
-  }
+  const value = jsonIn(line)
+  if (value === undefined) throw new Error(`QMP: not JSON: ${excerpt(line)}`)
   if (!isObject(value)) throw new Error(`QMP: not an object: ${excerpt(line)}`)
   if ('QMP' in value) return { kind: 'greeting', version: greetingVersion(value.QMP, line) }
   if (typeof value.event === 'string') return decodeEvent(value, value.event, line)

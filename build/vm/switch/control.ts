@@ -1,4 +1,5 @@
 import { UserError } from '#lib/errors.ts'
+import { jsonIn } from '#lib/object.ts'
 import type { Counters } from './fabric.ts'
 import type { Direction, FaultState, LinkRule } from './faults.ts'
 import { checkAddress, checkPortName, fieldsOf, show } from './switch-settings.ts'
@@ -52,12 +53,8 @@ const DIRECTIONS: readonly Direction[] = ['both', 'in', 'out']
  * @throws UserError saying what is wrong with it
  */
 export function parseRequest(line: string): Request {
-  let value: unknown
-  try {
-    value = JSON.parse(line)
-  } catch {
-    throw new UserError(`not JSON: ${show(line)}`)
-  }
+  const value = jsonIn(line)
+  if (value === undefined) throw new UserError(`not JSON: ${show(line)}`)
   const fields = fieldsOf(value, 'a request')
   const { do: name } = fields
   const parse = typeof name === 'string' && Object.hasOwn(PARSERS, name) ? PARSERS[name] : undefined

@@ -1,5 +1,5 @@
 import { UserError } from '#lib/errors.ts'
-import { isObject } from '#lib/object.ts'
+import { isObject, jsonIn } from '#lib/object.ts'
 import { formatIpv4, parseIpv4 } from './address.ts'
 
 export const PORTS_MAX = 256
@@ -59,12 +59,8 @@ export function formatSettings(settings: SwitchSettings): string {
  * @throws UserError when that is not what a switch can begin with
  */
 export function parseSettings(text: string): SwitchSettings {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw new UserError('the settings of the switch are not JSON')
-  }
+  const value = jsonIn(text)
+  if (value === undefined) throw new UserError('the settings of the switch are not JSON')
   const fields = fieldsOf(value, 'the settings of the switch')
   if (fields.version !== 1) throw new UserError(`version is ${show(fields.version)}, must be 1`)
   const { address, domain, seed, ports } = fields

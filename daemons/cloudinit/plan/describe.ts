@@ -1,4 +1,5 @@
 import { signedWords } from '#lib/kernel-arguments.ts'
+import { counted } from '#lib/text/words.ts'
 import { isSecret } from '#lib/update-conf/keys.ts'
 import { hideSecrets, isMeshFile } from './mesh.ts'
 import type { Content, Ownership, Step } from './plan.ts'
@@ -13,13 +14,13 @@ export function describeStep(step: Step): string {
     case 'user':
       return step.present ? describeUser(step) : `no user ${step.name}`
     case 'keys':
-      return `${count(step.keys.length, 'key')} of ${step.user} in set ${step.set}`
+      return `${counted(step.keys.length, 'key')} of ${step.user} in set ${step.set}`
     case 'kernel-arguments':
       return `kernel arguments ${signedWords(step).join(' ')}`
     case 'encrypted-state':
       return 'STATE encrypted with the TPM, if orlop-install is given this configuration'
     case 'partitions':
-      return `${count(step.partitions.filter(one => one.present).length, 'partition')} on ${step.device}`
+      return `${counted(step.partitions.filter(one => one.present).length, 'partition')} on ${step.device}`
     case 'raid':
       return `${step.level} /dev/md/${step.name} of ${step.devices.join(', ')}`
     case 'luks':
@@ -41,7 +42,7 @@ export function describeStep(step: Step): string {
     case 'command':
       return `${step.verb} ${step.unit}`
     case 'script':
-      return `script, ${count(step.content.length, 'byte')}`
+      return `script, ${counted(step.content.length, 'byte')}`
   }
 }
 
@@ -82,11 +83,7 @@ function describeUnit(step: Extract<Step, { kind: 'unit' }>): string {
 }
 
 function describeContent(content: Content): string {
-  return content.kind === 'inline' ? count(content.bytes.length, 'byte') : content.url
-}
-
-function count(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? '' : 's'}`
+  return content.kind === 'inline' ? counted(content.bytes.length, 'byte') : content.url
 }
 
 function number(id: number | undefined): string {

@@ -2,6 +2,7 @@ import { canonicalPath, encodeForm } from '#lib/etcd/url.ts'
 import { jsonMessage, methodNotAllowed } from '#lib/http/reply.ts'
 import type { Request } from '#lib/http/request.ts'
 import type { Response } from '#lib/http/response.ts'
+import { jsonIn } from '#lib/object.ts'
 import type { Guard } from '../auth/guard.ts'
 import { Failure, type MemberService } from '../member/service.ts'
 import { answerError, answerWrite } from '../store/answer.ts'
@@ -111,12 +112,7 @@ export class Writes {
 
 /** `readWrites` parses a list of writes. It returns an error text if the list as a whole is invalid. */
 export function readWrites(body: string, nowMs: number): Write[] | string {
-  let list: unknown
-  try {
-    list = JSON.parse(body)
-  } catch {
-    list = undefined // Refused below.
-  }
+  const list = jsonIn(body)
   if (!Array.isArray(list) || list.length === 0) return 'the body must be a list of writes in JSON'
   if (list.length > WRITES_MAX)
     return `${list.length} writes are too many for one request: ${WRITES_MAX} are allowed`

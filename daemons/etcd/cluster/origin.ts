@@ -1,3 +1,4 @@
+import { fieldsIn, jsonIn } from '#lib/object.ts'
 import type { Founder, Origin } from './plan.ts'
 
 /** The file that keeps an origin, in the folder of the member. */
@@ -12,12 +13,7 @@ export function encodeOrigin(origin: Origin): string {
 
 /** `decodeOrigin` parses what `encodeOrigin` writes; undefined for anything else. */
 export function decodeOrigin(text: string): Origin | undefined {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  const value = jsonIn(text)
   if (typeof value !== 'object' || value === null) return undefined
   const { id, clusterId, founders, peers } = value as Record<string, unknown>
   if (!isId(id) || !isId(clusterId) || !isFounders(founders) || !isFounders(peers)) return undefined
@@ -31,14 +27,8 @@ export function encodeProxyCluster(peerUrls: readonly string[]): string {
 
 /** `decodeProxyCluster` parses what `encodeProxyCluster` or the original writes; undefined for anything else. */
 export function decodeProxyCluster(text: string): string[] | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    const urls =
-      typeof value === 'object' && value !== null && 'PeerURLs' in value ? value.PeerURLs : undefined
-    return isTexts(urls) ? urls : undefined
-  } catch {
-    return undefined
-  }
+  const { PeerURLs: urls } = fieldsIn(text)
+  return isTexts(urls) ? urls : undefined
 }
 
 function isId(value: unknown): value is string {

@@ -1,5 +1,6 @@
 import * as fs from 'node:fs'
 import { UserError } from '#lib/errors.ts'
+import { fieldsIn } from '#lib/object.ts'
 
 /** `acquireLock` gives up after this many tries while other processes keep taking and releasing the lock. */
 const TRIES_MAX = 8
@@ -124,13 +125,9 @@ function identityOf(path: string): string {
 }
 
 function parse(text: string): Holder | undefined {
-  try {
-    const { pid, start, boot, file } = JSON.parse(text) as Partial<Holder>
-    if (!Number.isSafeInteger(pid) || typeof start !== 'string' || typeof boot !== 'string') return undefined
-    return { pid: pid as number, start, boot, ...(typeof file === 'string' ? { file } : {}) }
-  } catch {
-    return undefined
-  }
+  const { pid, start, boot, file } = fieldsIn(text)
+  if (!Number.isSafeInteger(pid) || typeof start !== 'string' || typeof boot !== 'string') return undefined
+  return { pid: pid as number, start, boot, ...(typeof file === 'string' ? { file } : {}) }
 }
 
 function readOr<T>(path: string, otherwise: T): string | T {

@@ -1,3 +1,4 @@
+import { jsonIn } from '#lib/object.ts'
 import type { Configuration, MemberId } from '../raft/types.ts'
 import type { Node } from '../store/node.ts'
 import type { Operation } from '../store/operation.ts'
@@ -159,13 +160,8 @@ interface RecordObject {
 
 /** `objectOf` returns undefined for anything but a JSON object, because the store accepts any text. */
 function objectOf(text: string | undefined): RecordObject | undefined {
-  if (text === undefined) return undefined
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value = text === undefined ? undefined : jsonIn(text)
+  return typeof value === 'object' && value !== null ? value : undefined
 }
 
 function textsOf(value: unknown): readonly string[] {

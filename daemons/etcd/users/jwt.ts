@@ -1,3 +1,4 @@
+import { fieldsIn } from '#lib/object.ts'
 import type { Signer } from './signer.ts'
 import type { Who } from './types.ts'
 
@@ -68,9 +69,5 @@ function encodePart(value: object): string {
 }
 
 function decodePart(part: string): Record<string, unknown> {
-  try {
-    return JSON.parse(Buffer.from(part, 'base64url').toString()) ?? {}
-  } catch {
-    return {}
-  }
+  return fieldsIn(Buffer.from(part, 'base64url').toString())
 }

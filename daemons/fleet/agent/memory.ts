@@ -1,5 +1,6 @@
 import { hashText, hasInstall, parseUnit, UnitSyntaxError } from '#lib/fleet/unit/file.ts'
 import { readRequirements } from '#lib/fleet/unit/requirements.ts'
+import { jsonIn } from '#lib/object.ts'
 import type { UnitStatus } from '../systemd/manager.ts'
 import type { Held, Step } from './steps.ts'
 
@@ -31,12 +32,8 @@ export function encodeMemory(held: ReadonlyMap<string, Held>, steps: readonly St
 /** `decodeMemory` parses the state file and drops unreadable entries. */
 export function decodeMemory(text: string | undefined): Map<string, Remembered> {
   const held = new Map<string, Remembered>()
-  let entries: unknown
-  try {
-    entries = JSON.parse(text ?? '[]')
-  } catch {
-    return held // A machine that lost power in the moment of writing has no units any more either.
-  }
+  // A machine that lost power in the moment of writing has no units any more either.
+  const entries = jsonIn(text ?? '[]')
   for (const entry of Array.isArray(entries) ? entries : [])
     if (isRemembered(entry)) held.set(entry.name, entry)
   return held

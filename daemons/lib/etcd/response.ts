@@ -1,4 +1,4 @@
-import { isObject } from '../object.ts'
+import { isObject, jsonIn } from '../object.ts'
 import { ApiError, EtcdError, ProtocolError } from './errors.ts'
 import type { EtcdRequest } from './request.ts'
 import type { EtcdNode, KeysResponse, Member, Role, User } from './types.ts'
@@ -121,11 +121,9 @@ export function decodeApiError(reply: Reply): ApiError {
 
 /** Reads any JSON body. @throws ProtocolError if it is not JSON */
 export function parse(body: string): unknown {
-  try {
-    return JSON.parse(body)
-  } catch {
-    throw new ProtocolError()
-  }
+  const value = jsonIn(body)
+  if (value === undefined) throw new ProtocolError()
+  return value
 }
 
 /** Reads a user; its roles come as names or as role objects. */

@@ -2,7 +2,7 @@
 
 import type { ServingBody } from '#lib/apps/drain/shapes.ts'
 import { describeFailure } from '#lib/errors.ts'
-import { fieldsOf } from './failure.ts'
+import { fieldsIn } from '#lib/object.ts'
 
 /** A restart waits no longer for instances to move. */
 const DRAIN_MS_MAX = 15 * 60_000
@@ -52,7 +52,7 @@ export async function readServed(apps: Apps | undefined): Promise<Served | undef
 
 /** `parseServed` returns undefined for a value that is not a `Served`. */
 export function parseServed(value: unknown): Served | undefined {
-  const { services, hasProxy } = fieldsOf(JSON.stringify(value ?? null))
+  const { services, hasProxy } = fieldsIn(JSON.stringify(value ?? null))
   if (typeof services !== 'object' || services === null || typeof hasProxy !== 'boolean') return undefined
   return Object.values(services).every(Number.isSafeInteger) ? ({ services, hasProxy } as Served) : undefined
 }

@@ -1,4 +1,6 @@
-import { isObject } from '#lib/object.ts'
+import { fieldsIn } from '#lib/object.ts'
+
+export { fieldsIn as fieldsOf }
 
 /** A version that a machine fell back from. */
 export interface Failure {
@@ -13,23 +15,13 @@ export interface Failure {
 
 /** `parseFailure` reads a version's failure record. A value in another format counts too: its text is the reason. */
 export function parseFailure(version: string, text: string): Failure {
-  const { machine, at, reason, willRetry } = fieldsOf(text)
+  const { machine, at, reason, willRetry } = fieldsIn(text)
   return {
     version,
     machine: textOf(machine),
     at: textOf(at),
     reason: textOf(reason) || text,
     ...(willRetry === true && { willRetry }),
-  }
-}
-
-/** The fields of a JSON object; none for any other text. */
-export function fieldsOf(text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text)
-    return isObject(value) ? value : {}
-  } catch {
-    return {}
   }
 }
 

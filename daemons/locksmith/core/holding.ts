@@ -1,5 +1,6 @@
+import { fieldsIn } from '#lib/object.ts'
 import { parseServed, type Served } from './apps.ts'
-import { fieldsOf, textOf } from './failure.ts'
+import { textOf } from './failure.ts'
 import type { StoreSettings } from './locksmith-flags.ts'
 
 /** `Need` describes an update that waits for a restart. The update agent writes /run/update_engine/need-reboot. */
@@ -47,13 +48,13 @@ export interface Holding {
 
 /** `parseNeed` reads the pending update. A file without valid contents still requests a restart. */
 export function parseNeed(text: string): Need {
-  const { version, slot } = fieldsOf(text)
+  const { version, slot } = fieldsIn(text)
   return { version: textOf(version), slot: textOf(slot) }
 }
 
 /** `parseOutcome` returns undefined if the text is not a valid outcome. */
 export function parseOutcome(text: string): Outcome | undefined {
-  const { outcome, version, reason, at, willRetry } = fieldsOf(text)
+  const { outcome, version, reason, at, willRetry } = fieldsIn(text)
   if (outcome !== 'good' && outcome !== 'fell-back') return undefined
   return {
     isGood: outcome === 'good',
@@ -71,7 +72,7 @@ export function encodeHolding(holding: Holding): string {
 
 /** `parseHolding` reads the record. A damaged one still means that there may be a lock to release. */
 export function parseHolding(text: string): Holding {
-  const { boot, at, isByHand, need, outcomeBefore, store, served: before } = fieldsOf(text)
+  const { boot, at, isByHand, need, outcomeBefore, store, served: before } = fieldsIn(text)
   const served = parseServed(before)
   return {
     boot: textOf(boot),

@@ -1,6 +1,6 @@
 import { goJson } from '#lib/cli/quote.ts'
 import { UserError } from '#lib/errors.ts'
-import { isObject } from '#lib/object.ts'
+import { isObject, jsonIn } from '#lib/object.ts'
 
 /**
  * `Semaphore` is the value of the reboot lock in etcd. It limits how many machines may be down at once. Every locksmith
@@ -44,12 +44,7 @@ export function decodeSemaphore(text: string, key: string): Semaphore {
       `${key} is not a valid reboot lock: ${JSON.stringify(text.slice(0, 80))}`,
       `remove it with "etcdctl rm ${key}", and it is recreated`,
     )
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw wrong()
-  }
+  const value = jsonIn(text)
   if (!isObject(value)) throw wrong()
   const { semaphore = 0, max = 0, holders = null } = value as Partial<Record<keyof Semaphore, unknown>>
   if (!Number.isInteger(semaphore) || !Number.isInteger(max)) throw wrong()

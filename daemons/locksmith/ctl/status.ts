@@ -1,3 +1,4 @@
+import { tableLines } from '#lib/text/table.ts'
 import type { RebootLock } from '../core/lock.ts'
 
 /** `describeStatus` returns the output of `locksmithctl status`: the original's, byte for byte, then our additions. */
@@ -8,7 +9,7 @@ export async function describeStatus(lock: RebootLock): Promise<string> {
     lines.push('', 'MACHINE ID', ...holders)
     const since = (await lock.since()).filter(({ machine }) => holders.includes(machine))
     const rows = since.map(({ at, machine }) => [at, machine])
-    if (rows.length > 0) lines.push('', ...table([['HELD SINCE', 'BY'], ...rows]))
+    if (rows.length > 0) lines.push('', ...tableLines([['HELD SINCE', 'BY'], ...rows]))
   }
   const failures = await lock.failures()
   if (failures.length > 0) {
@@ -18,20 +19,9 @@ export async function describeStatus(lock: RebootLock): Promise<string> {
       at,
       `${willRetry ? '(it tries again) ' : ''}${oneLine(reason)}`,
     ])
-    lines.push('', ...table([['FAILED VERSION', 'ON MACHINE', 'AT', 'REASON'], ...rows]))
+    lines.push('', ...tableLines([['FAILED VERSION', 'ON MACHINE', 'AT', 'REASON'], ...rows]))
   }
   return `${lines.join('\n')}\n`
-}
-
-/** `table` aligns the columns of the rows. */
-function table(rows: readonly (readonly string[])[]): string[] {
-  const widths = rows[0]!.map((_, at) => Math.max(...rows.map(row => row[at]!.length)))
-  return rows.map(row =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at]!))
-      .join('  ')
-      .trimEnd(),
-  )
 }
 
 /** Log lines follow the first line of a reason. */

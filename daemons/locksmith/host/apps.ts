@@ -4,8 +4,9 @@ import { APPD_SOCKET } from '#lib/apps/shapes.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere, readIfThere } from '#lib/host/files.ts'
 import { ClientError, request } from '#lib/http/host/client.ts'
+import { fieldsIn } from '#lib/object.ts'
 import type { Apps } from '../core/apps.ts'
-import { fieldsOf, textOf } from '../core/failure.ts'
+import { textOf } from '../core/failure.ts'
 
 /** appd may have to start first, on a slow machine. */
 const ANSWER_MS_MAX = 90_000
@@ -52,7 +53,7 @@ export class LocalApps implements Apps {
     const { status, body } = await request(target).catch(error => {
       throw error instanceof ClientError ? new UserError(`appd does not answer: ${error.message}`) : error
     })
-    const answer = fieldsOf(body.toString().trim().split('\n').at(-1)!)
+    const answer = fieldsIn(body.toString().trim().split('\n').at(-1)!)
     if (status === 200 && answer.error === undefined) return answer as T
     throw new UserError(
       `appd: ${textOf((answer.error as { message?: unknown })?.message) || `status ${status}`}`,

@@ -5,7 +5,7 @@ import { jsonRequest } from '#lib/etcd/request.ts'
 import type { Member } from '#lib/etcd/types.ts'
 import { isThere } from '#lib/host/files.ts'
 import { request } from '#lib/http/host/client.ts'
-import { fieldsOf } from '../core/failure.ts'
+import { fieldsIn } from '#lib/object.ts'
 import { lookAtUnits, type UnitLook } from './bus.ts'
 
 /** `HealthPlaces` lists the paths and URLs that the health check reads. Tests have their own. */
@@ -86,7 +86,7 @@ export class MachineHealth {
       const target = { url, socketPath: this.#places.fleetSocket, timeoutMs: ASK_TIMEOUT_MS }
       const answer = await request(target).catch(() => undefined)
       if (answer?.status !== 200) return false
-      const { machines, nextPageToken } = fieldsOf(answer.body.toString('utf8'))
+      const { machines, nextPageToken } = fieldsIn(answer.body.toString('utf8'))
       const list = (Array.isArray(machines) ? machines : []) as { id?: unknown }[]
       if (list.some(({ id }) => id === machine)) return true
       if (typeof nextPageToken !== 'string' || nextPageToken === '') return false
@@ -108,7 +108,7 @@ async function isEtcdWell(
     try {
       const ask = async (path: string) => {
         const request = { ...jsonRequest('GET', '/health'), path }
-        return fieldsOf((await client.performAt(endpoint, request, AbortSignal.timeout(ASK_TIMEOUT_MS))).body)
+        return fieldsIn((await client.performAt(endpoint, request, AbortSignal.timeout(ASK_TIMEOUT_MS))).body)
       }
       const first = await ask('/health')
       // The quota's alarm is the whole cluster's, and no restart causes or ends it. A full disk gives no such reason.

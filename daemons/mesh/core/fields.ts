@@ -1,7 +1,7 @@
 // Strict reading of JSON objects. An error names the field and never shows its value, which may be a secret.
 
 import { UserError } from '#lib/errors.ts'
-import { isObject } from '#lib/object.ts'
+import { isObject, jsonIn } from '#lib/object.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -59,15 +59,11 @@ export function textOf(value: unknown, path: string, pattern: RegExp, wanted: st
   return value
 }
 
-/** `parseObject` reads JSON that a program wrote. The message of `JSON.parse` is dropped, because it quotes the text. */
+/** `parseObject` reads JSON that a program wrote. Its errors quote nothing, since the text may hold a secret. */
 export function parseObject(text: string, path: string, bytesMax: number): Fields {
   if (Buffer.byteLength(text) > bytesMax) throw invalid(path, `at most ${bytesMax} bytes`)
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
-    throw invalid(path, 'JSON')
-  }
+  const value = jsonIn(text)
+  if (value === undefined) throw invalid(path, 'JSON')
   if (isDeeper(value, DEPTH_MAX)) throw invalid(path, `at most ${DEPTH_MAX} levels deep`)
   return objectOf(value, path)
 }

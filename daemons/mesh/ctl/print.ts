@@ -1,9 +1,8 @@
 import { ALWAYS_OPEN } from '#lib/firewall/policy.ts'
+import { tableLines } from '#lib/text/table.ts'
 import type { Heard } from '../core/commands.ts'
 import { DROPS, type Drop } from '../kernel/drops.ts'
 import type { Answers, FirewallStatus } from './protocol.ts'
-
-type Row = readonly string[]
 
 const PORTS_SHOWN_MAX = 20
 
@@ -21,7 +20,7 @@ export function statusLines({ status, strangers, dropped, firewall, warnings }: 
     .map(([reason, packets]) => `${packets} ${DROPS[reason as Drop]}`)
   return [
     `${status.closed ? 'closed' : 'open'}, epoch ${status.epoch}`,
-    ...table(['NAME', 'ADDRESS', 'BLOCK', 'STATE'], rows),
+    ...tableLines([['NAME', 'ADDRESS', 'BLOCK', 'STATE'], ...rows]),
     ...(firewall?.closed ? firewallLines(firewall) : []),
     ...(strangers.length === 0 ? [] : [`${verb} in the last 10 minutes: ${strangers.join(', ')}`]),
     ...(drops.length === 0 ? [] : [`packets dropped since the boot: ${drops.join('; ')}`]),
@@ -48,25 +47,11 @@ export function nameLines({ instances, machines }: Answers['names']): string[] {
   const rows = instances.flatMap(({ names, address, machine, state }) =>
     names.map(name => [name, address, machines[machine] ?? machine, state]),
   )
-  return table(
-    ['NAME', 'ADDRESS', 'MACHINE', 'STATE'],
-    rows.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1)),
-  )
+  rows.sort((a, b) => (a.join(' ') < b.join(' ') ? -1 : 1))
+  return tableLines([['NAME', 'ADDRESS', 'MACHINE', 'STATE'], ...rows])
 }
 
 /** `heardLine` says how far a change has spread. */
 export function heardLine({ by, of, missing }: Heard): string {
   return `heard by ${by} of ${of}${missing.length === 0 ? '' : `; not yet: ${missing.join(', ')}`}`
-}
-
-function table(head: Row, rows: readonly Row[]): string[] {
-  const widths = head.map((title, at) =>
-    rows.reduce((width, row) => Math.max(width, row[at]!.length), title.length),
-  )
-  return [head, ...rows].map(row =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at]!))
-      .join('  ')
-      .trimEnd(),
-  )
 }

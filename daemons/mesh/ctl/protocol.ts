@@ -1,6 +1,7 @@
 // What meshctl posts to `/v1/commands` of /run/mesh.sock, and what it gets. A failure is status 409 with `{"message"}`.
 
 import { UserError } from '#lib/errors.ts'
+import { jsonIn } from '#lib/object.ts'
 import type { Command, Result } from '../core/commands.ts'
 import type { Dropped } from '../kernel/drops.ts'
 import type { Refused } from '../kernel/read.ts'
@@ -89,12 +90,8 @@ const FIELDS: Record<Request['kind'], Record<string, Check>> = {
 
 /** `decodeRequest` reads the body of a request. @throws UserError, which quotes nothing: the body may hold a secret */
 export function decodeRequest(body: string): Request {
-  let request: Record<string, unknown> | null
-  try {
-    request = JSON.parse(body)
-  } catch {
-    throw new UserError('invalid request: not JSON')
-  }
+  const request = jsonIn(body) as Record<string, unknown> | null | undefined
+  if (request === undefined) throw new UserError('invalid request: not JSON')
   const fields = Object.entries(FIELDS).find(([kind]) => kind === request?.kind)?.[1]
   if (fields === undefined) throw new UserError('invalid request: unknown kind')
   for (const [name, fits] of Object.entries(fields))

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { errorCode } from '#lib/errors.ts'
 import { ClientAgent, ClientError, type ClientResponse, request } from '#lib/http/host/client.ts'
 import { HttpServer } from '#lib/http/host/server.ts'
+import { fieldsIn } from '#lib/object.ts'
 import { isAddress } from '../core/address.ts'
 import type { PollOutcome } from '../core/effects.ts'
 import { ANSWER_BYTES_MAX } from '../core/messages.ts'
@@ -101,12 +102,8 @@ export class Poller {
   async strangers(address: string): Promise<string[] | undefined> {
     const answer = await this.#get(address, '/v1/strangers', STRANGERS_MS_MAX, STRANGERS_BYTES_MAX)
     if (answer?.status !== 200) return undefined
-    try {
-      const { strangers } = JSON.parse(answer.body.toString())
-      return Array.isArray(strangers) && strangers.every(isAddress) ? strangers : undefined
-    } catch {
-      return undefined
-    }
+    const { strangers } = fieldsIn(answer.body.toString())
+    return Array.isArray(strangers) && strangers.every(isAddress) ? strangers : undefined
   }
 
   close(): void {

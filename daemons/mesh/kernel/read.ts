@@ -1,7 +1,7 @@
 // Readers of what `ip -j -N`, `wg show LINK dump` and `nft -j` print. They skip what they do not know.
 
 import { UserError } from '#lib/errors.ts'
-import { fieldsOf } from '#lib/object.ts'
+import { fieldsOf, jsonIn } from '#lib/object.ts'
 import { isAddress, networkOf } from '../core/address.ts'
 import { isKey } from '../core/roster.ts'
 import {
@@ -170,11 +170,9 @@ function nftObjects(text: string): Fields[] {
 }
 
 function parse(text: string, program: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    throw new UserError(`${program} printed invalid JSON`)
-  }
+  const value = jsonIn(text)
+  if (value === undefined) throw new UserError(`${program} printed invalid JSON`)
+  return value
 }
 
 function objectsIn(value: unknown): Fields[] {

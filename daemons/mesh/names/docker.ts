@@ -6,8 +6,8 @@ import {
   NETWORKS_LABEL,
   NETWORKS_LABEL_LENGTH_MAX,
 } from '#lib/apps/network-labels.ts'
+import { fieldsIn, fieldsOf } from '#lib/object.ts'
 import { isAddress, isNetwork } from '../core/address.ts'
-import { fieldsIn, fieldsOf } from './json.ts'
 import { isContainerId, isNetworkName } from './report.ts'
 
 /** `Container` is one that runs, also if it is paused. */

@@ -1,7 +1,7 @@
 // The options that put Docker's networks into this machine's block.
 
+import { fieldsIn } from '#lib/object.ts'
 import { addressOf, spanOf } from '../core/address.ts'
-import { fieldsIn } from '../names/json.ts'
 import type { Holding } from './holding.ts'
 
 export const DAEMON_JSON = '/etc/docker/daemon.json'

@@ -1,12 +1,12 @@
 // What users of flannel rely on: its variables, its files, and peers that come from leases.
 
 import { UserError } from '#lib/errors.ts'
+import { fieldsIn, fieldsOf } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 import { contains, isAddress, isNetwork, isUnicast, overlap, spanOf } from '../core/address.ts'
 import { isKey } from '../core/roster.ts'
 import { defaultSource, localAddresses } from '../kernel/cards.ts'
 import type { Card, MainRoute } from '../kernel/read.ts'
-import { fieldsIn, fieldsOf } from '../names/json.ts'
 import type { Environment } from '../units/environment.ts'
 import { bridgeAddress } from './docker-options.ts'
 import type { Holding } from './holding.ts'

@@ -1,7 +1,7 @@
 // The block that this machine holds, as /var/lib/mesh/lease.json has it.
 
+import { fieldsIn } from '#lib/object.ts'
 import { contains, isNetwork, isUnicast } from '../core/address.ts'
-import { fieldsIn } from '../names/json.ts'
 import { isPort } from '../names/report.ts'
 import type { Pool } from './pool.ts'
 

@@ -1,10 +1,10 @@
 // Leases in etcd, in flannel's format, and the choice of a block (docs/protocols/mesh-network.md, "Leases").
 
 import type { EtcdNode } from '#lib/etcd/types.ts'
+import { fieldsIn, fieldsOf } from '#lib/object.ts'
 import { isAddress, isNetwork, isUnicast, numberOf, overlap, spanOf } from '../core/address.ts'
 import { isKey } from '../core/roster.ts'
 import type { MemberView } from '../core/types.ts'
-import { fieldsIn, fieldsOf } from '../names/json.ts'
 import { freeBlocks, hasBlock, type Pool } from './pool.ts'
 
 /** `Owner` is a machine, by its public key and its address. */

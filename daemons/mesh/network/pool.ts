@@ -1,6 +1,7 @@
 // The blocks that machines may lease: those of the mesh's range, or of flannel's configuration.
 
 import { UserError } from '#lib/errors.ts'
+import { fieldsOf, isObject, jsonIn } from '#lib/object.ts'
 import {
   addressOf,
   contains,
@@ -14,7 +15,6 @@ import {
 import type { Fields } from '../core/fields.ts'
 import { DEFAULTS } from '../core/settings.ts'
 import type { Card, MainRoute } from '../kernel/read.ts'
-import { fieldsOf, isFields, jsonIn } from '../names/json.ts'
 import { isPort } from '../names/report.ts'
 
 export const MESH_PREFIX = '/_orlop/mesh'
@@ -54,7 +54,7 @@ export function flannelPool(text: string, prefix: string): Pool {
   const invalid = (field: string, advice: string) =>
     new UserError(`${prefix}/config: invalid ${field}`, advice)
   const value = jsonIn(text)
-  if (!isFields(value)) throw invalid('JSON', 'write an object such as {"Network":"10.1.0.0/16"}')
+  if (!isObject(value)) throw invalid('JSON', 'write an object such as {"Network":"10.1.0.0/16"}')
   const config = lowerKeys(value)
   const network = networkIn(config.network)
   if (network === undefined)

@@ -1,10 +1,10 @@
 // The contents of the firewall's sets for containers.
 
+import { fieldsIn, fieldsOf } from '#lib/object.ts'
 import { contains, isAddress, isNetwork, spanOf } from '../core/address.ts'
 import type { View } from '../core/types.ts'
 import type { Containers } from '../kernel/firewall.ts'
 import type { Listing } from '../names/docker.ts'
-import { fieldsIn, fieldsOf } from '../names/json.ts'
 import { trustedOf } from '../names/local.ts'
 import { type Machine, placesOf } from '../names/machines.ts'
 import { decodeReport, isNetworkName, type Report } from '../names/report.ts'

@@ -1,6 +1,7 @@
 // The answers of a discovery service. Whoever knows the token can write there, so nothing in them is trusted.
 
 import { UserError } from '#lib/errors.ts'
+import { fieldsIn } from '#lib/object.ts'
 
 /** No token is for more members, and each registration makes the machine knock somewhere. */
 const REGISTRATIONS_MAX = 100
@@ -20,9 +21,7 @@ export function registrationsIn(text: string): string[] {
 }
 
 function nodeIn(text: string): { value?: unknown; nodes?: unknown } {
-  try {
-    const { node } = JSON.parse(text)
-    if (typeof node === 'object' && node !== null) return node
-  } catch {}
+  const { node } = fieldsIn(text)
+  if (typeof node === 'object' && node !== null) return node
   throw new UserError('its service does not answer like etcd')
 }

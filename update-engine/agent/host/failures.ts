@@ -1,3 +1,4 @@
+import { jsonIn } from '#lib/object.ts'
 import type { Installed } from '../judgement.ts'
 import { shortenReason } from '../reason.ts'
 import type { Machine } from './machine.ts'
@@ -42,10 +43,6 @@ async function lastFailure(machine: Machine, version: string): Promise<BootFailu
 
 /** `readLine` skips a line that was torn by a power cut. */
 function readLine(line: string): BootFailure[] {
-  try {
-    const value = JSON.parse(line)
-    return typeof value?.version === 'string' && typeof value.reason === 'string' ? [value] : []
-  } catch {
-    return []
-  }
+  const value = jsonIn(line) as Partial<BootFailure> | null | undefined
+  return typeof value?.version === 'string' && typeof value.reason === 'string' ? [value as BootFailure] : []
 }

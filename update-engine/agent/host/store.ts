@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { UserError } from '#lib/errors.ts'
 import { replaceFile, syncDirectory } from '#lib/host/durable.ts'
 import { isThere, readIfThere } from '#lib/host/files.ts'
+import { jsonIn } from '#lib/object.ts'
 import type { Trust } from '../lookup.ts'
 import { decodeMemory, encodeMemory, type Memory, NO_MEMORY } from '../memory.ts'
 import { decodeRevoked, encodeRevoked } from '../revoked.ts'
@@ -118,13 +119,8 @@ export class Store implements Trust {
 
   /** `readOutcome` returns the last update's outcome, or undefined if there is none or it cannot be parsed. */
   async readOutcome(): Promise<Outcome | undefined> {
-    try {
-      const bytes = await readIfThere(this.#path('outcome.json'))
-      return bytes === undefined ? undefined : JSON.parse(bytes.toString('utf8'))
-    } catch (error) {
-      if (!(error instanceof SyntaxError)) throw error
-      return undefined
-    }
+    const bytes = await readIfThere(this.#path('outcome.json'))
+    return bytes && (jsonIn(bytes.toString('utf8')) as Outcome | undefined)
   }
 
   async readStatus(): Promise<Status> {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { type Arch, DEFAULT_ARCH, OWN_ARCH } from '#lib/architecture.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { readUpTo } from '#lib/host/files.ts'
+import { fieldsIn } from '#lib/object.ts'
 import { decodePrimary, SECTOR, SECTORS_BEHIND } from '../../../disk/gpt.ts'
 import { comma, isPc, qemuProgram } from '../arguments.ts'
 import {
@@ -128,7 +129,7 @@ export async function tryKvm(
 /** The result of the last probe since the host booted: `kvm`, why it failed, or undefined when there was none. */
 export async function lastProbe(cacheFolder: string): Promise<'kvm' | KvmProblem | undefined> {
   const text = await readFile(join(cacheFolder, ANSWER), 'utf8').catch(() => '')
-  const { question, accelerator } = fieldsOf(text)
+  const { question, accelerator } = fieldsIn(text)
   if (!String(question).startsWith(`${await thisBoot()} `)) return undefined
   return accelerator === 'kvm' ? accelerator : parseProblem(text)
 }
@@ -139,21 +140,13 @@ async function thisBoot(): Promise<string> {
 
 /** Returns the cached accelerator if the text is valid and was stored for this `question`. */
 export function parseAnswer(text: string, question: string): Accelerator | undefined {
-  const { question: asked, accelerator } = fieldsOf(text)
+  const { question: asked, accelerator } = fieldsIn(text)
   return asked === question && (accelerator === 'kvm' || accelerator === 'tcg') ? accelerator : undefined
 }
 
 function parseProblem(text: string): KvmProblem | undefined {
-  const { cause, cure } = fieldsOf(text)
+  const { cause, cure } = fieldsIn(text)
   return typeof cause === 'string' && typeof cure === 'string' ? { cause, cure } : undefined
-}
-
-function fieldsOf(text: string): Record<string, unknown> {
-  try {
-    return { ...JSON.parse(text) }
-  } catch {
-    return {}
-  }
 }
 
 /** `probe` tells whether a guest that enters 64-bit mode runs to its end under this accelerator. */

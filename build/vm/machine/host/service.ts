@@ -1,9 +1,11 @@
 import { spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { errorCode, UserError } from '#lib/errors.ts'
+import { UserError } from '#lib/errors.ts'
 import { replaceFile } from '#lib/host/durable.ts'
 import { identify, isRunning, type ProcessIdentity } from './identity.ts'
+
+export { readNote as readJson } from '../../../fs/host/mark.ts'
 
 /** The time between SIGTERM and SIGKILL. */
 const STOP_MS = 10_000
@@ -74,16 +76,6 @@ export async function stopService(identity: ProcessIdentity): Promise<void> {
     }
     while ((await isRunning(identity)) && (signal === 'SIGKILL' || performance.now() < endMs))
       await new Promise(resolve => setTimeout(resolve, POLL_MS))
-  }
-}
-
-/** Reads a JSON file. Returns undefined if it is missing or damaged, so that it gets recreated. */
-export async function readJson<T>(path: string): Promise<T | undefined> {
-  try {
-    return JSON.parse(await readFile(path, 'utf8')) as T
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT' || error instanceof SyntaxError) return undefined
-    throw error
   }
 }
 

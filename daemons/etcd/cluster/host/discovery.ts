@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
 import { encodeForm } from '#lib/etcd/url.ts'
 import { ClientError, type ClientOptions, request } from '#lib/http/host/client.ts'
+import { jsonIn } from '#lib/object.ts'
 import { CERTIFICATE_HINT } from '#lib/tls/fault.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { judgeToken, parseTokenUrl, type Registration, readSize, type TokenStand } from '../token.ts'
@@ -225,12 +226,8 @@ class Discovery {
 }
 
 function parseAnswer(text: string): KeysAnswer | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null ? value : undefined
-  } catch {
-    return undefined
-  }
+  const value = jsonIn(text)
+  return typeof value === 'object' && value !== null ? value : undefined
 }
 
 function textOf({ errorCode, message, cause, index }: KeysAnswer): string {

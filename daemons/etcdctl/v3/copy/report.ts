@@ -1,3 +1,4 @@
+import { counted } from '#lib/text/words.ts'
 import type { Outcome } from './copy.ts'
 import { OUR_HIDDEN } from './hidden.ts'
 import type { Plan } from './plan.ts'
@@ -28,8 +29,4 @@ export function commandLine(words: readonly string[]): string {
   return words
     .map(word => (/^[\w/.,:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))
     .join(' ')
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }

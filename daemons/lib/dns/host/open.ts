@@ -1,4 +1,5 @@
 import { ClientAgent, ClientError, request } from '../../http/host/client.ts'
+import { jsonIn } from '../../object.ts'
 import { systemClock as clock } from '../../time/host/clock.ts'
 import { type Account, PROVIDERS } from '../account.ts'
 import { openCloudflare } from '../cloudflare.ts'
@@ -30,17 +31,9 @@ export function openProvider(account: Account, signal?: AbortSignal): Provider &
       throw failure('down', `${title} does not answer: ${error.message || error.code}`)
     })
     // An error may quote the request, and then goes into the journal and into alerts.
-    return { ...reply, body: parse(reply.body.toString().replaceAll(account.token, '…')) }
+    return { ...reply, body: jsonIn(reply.body.toString().replaceAll(account.token, '…')) }
   }
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, signal)
   const provider = CLIENTS[account.provider]({ call, sleep, now: Date.now })
   return { ...provider, [Symbol.dispose]: () => agent.close() }
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }

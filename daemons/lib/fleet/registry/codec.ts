@@ -1,5 +1,5 @@
 import { goJson } from '../../cli/quote.ts'
-import { isObject } from '../../object.ts'
+import { isObject, jsonIn } from '../../object.ts'
 import { RESTARTING_KEY } from '../drain.ts'
 import type { Machine, UnitOption, UnitState } from '../model.ts'
 import { serializeUnit } from '../unit/file.ts'
@@ -160,11 +160,8 @@ export function decodeLease(value: string): Lease {
 }
 
 function objectOf(value: string): Record<string, unknown> | undefined {
-  try {
-    return objectFrom(JSON.parse(value))
-  } catch {
-    return undefined // Somebody else's value is data, and not a failure of ours.
-  }
+  // Somebody else's value is data, and not a failure of ours.
+  return objectFrom(jsonIn(value))
 }
 
 function objectFrom(value: unknown): Record<string, unknown> | undefined {

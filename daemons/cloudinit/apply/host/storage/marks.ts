@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto'
+import { fieldsIn } from '#lib/object.ts'
 import { recordPath } from '../../records.ts'
 import type { Target } from '../machine.ts'
 import { readRecord, writeRecord } from '../records.ts'
@@ -48,12 +49,8 @@ export class Marks {
 }
 
 function parseMarks(text: string): Set<string> | undefined {
-  try {
-    const { version, marks } = JSON.parse(text)
-    return version === 1 && Array.isArray(marks) ? new Set(marks) : undefined
-  } catch {
-    return undefined
-  }
+  const { version, marks } = fieldsIn(text)
+  return version === 1 && Array.isArray(marks) ? new Set(marks) : undefined
 }
 
 function digestsOf(wipe: string, names: Names): string[] {
