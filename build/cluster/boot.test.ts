@@ -1,4 +1,4 @@
-// How a server boots, and what its look cannot tell. providers.test.ts has whole servers.
+// How a server boots, and what its probe cannot tell. providers.test.ts has whole servers.
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,7 +25,7 @@ const root = (name, more) => ({ name, size: 80, holds: [{ fs: 'ext4', at: '/' }]
 const data = (name, more) => ({ name, size: 500, holds: [{ fs: 'xfs' }], ...more })
 const boot = (name, size) => ({ name, size, hasLoader: true, holds: [BIOS, { fs: 'ext4', at: '/boot' }] })
 
-function plan(sections, { ground, ...more } = {}) {
+function plan(sections, { context, ...more } = {}) {
   const resolved = { host: HOST, port: 22 }
   const server = { name: 'a', ssh: `root@${HOST}`, resolved, reachedAt: HOST, ownNetwork: {}, namedDisks: [] }
   const facts = factsOf(sections)
@@ -34,7 +34,7 @@ function plan(sections, { ground, ...more } = {}) {
     trusted: [],
     modules,
     kernel,
-    ...ground,
+    ...context,
   })
 }
 
@@ -91,7 +91,7 @@ t.test('Orlop goes on the disk that the firmware starts, and each way out of a r
   const machines = [{ name: 'a', ssh: 'a', address: HOST, disks: [{ size: 80 * GB, serial: 'S-sdb' }] }]
   t.match(
     outcome(drives(root('sda'), { name: 'sdb', size: 80 }), {
-      ground: { settings: { ...SETTINGS, machines } },
+      context: { settings: { ...SETTINGS, machines } },
     }),
     /rescue system/,
     'the disk of an installation that was cut off',
@@ -180,15 +180,15 @@ t.test('a missing driver is a refusal only for the disk, the default route and t
     [form]: [...modules[form], { modules: [name], except: [] }],
   })
   t.match(
-    outcome({ drivers: 'eth0 bnx2x' }, { ground: { metal: withRule('image', 'bnx2x') } }),
+    outcome({ drivers: 'eth0 bnx2x' }, { context: { metal: withRule('image', 'bnx2x') } }),
     /give --variant metal$/,
   )
   t.match(
-    outcome({ drivers: 'sda lpfc' }, { ground: { modules: withRule('image', 'lpfc') } }),
+    outcome({ drivers: 'sda lpfc' }, { context: { modules: withRule('image', 'lpfc') } }),
     /lacks at boot.*"add\.initrd"/,
   )
   const dropped = { ...modules, drop: [{ names: ['igb'] }] }
-  t.match(outcome({ drivers: 'eth0 igb' }, { ground: { modules: dropped } }), /eth0 needs the driver igb/)
+  t.match(outcome({ drivers: 'eth0 igb' }, { context: { modules: dropped } }), /eth0 needs the driver igb/)
 })
 
 t.test('a disk of which an old lsblk knows neither serial nor table is found again', async t => {
@@ -202,7 +202,7 @@ t.test('behind NAT the address that was typed is the public one, also if it was 
   const inside = wires({ eth0: '172.31.0.5/20' }, ['default via 172.31.0.1 dev eth0'])
   const machines = [{ name: 'b', ssh: 'b', address: '172.31.0.6', disks: [] }]
   const settings = { ...SETTINGS, machines, updateServer: 'b' }
-  const machineOf = more => plan(inside, { ground: { settings }, ...more }).planned[0].machine
+  const machineOf = more => plan(inside, { context: { settings }, ...more }).planned[0].machine
   const named = machineOf({ ssh: 'root@one.test', resolved: { host: 'one.test', port: 22 } })
   for (const machine of [machineOf(), named]) {
     const [, stored] = decodeSettings(

@@ -70,9 +70,9 @@ function guess(disks: readonly Disk[], need: DiskNeed): Disk[] | string {
       : `${has}; name one with --disk ${need.machine}=DISK`
   }
   const [rival] = rivalsOf(disks, need)
-  const starters = startersOf(disks, need)
+  const bootDisks = bootDisksOf(disks, need)
   // A loader on another disk than its system is no second system, and has its own advice.
-  const isLoader = !need.saysRescue && starters.length > 0 && !system.some(one => starters.includes(one))
+  const isLoader = !need.saysRescue && bootDisks.length > 0 && !system.some(one => bootDisks.includes(one))
   // An ESP may lie on the disk of another system, which only the user may give up.
   const isShared = ({ mounts, unmounted = [] }: Disk) =>
     unmounted.length > 0 && mounts.every(path => path.endsWith('efi'))
@@ -116,8 +116,8 @@ export function hasSystem(disk: Disk): boolean {
   return isFixed(disk) && Object.values(disk.boot ?? {}).includes(true)
 }
 
-/** `startersOf` returns the disks that a BIOS may start, by the best sign that any disk gives. UEFI gets a boot entry. */
-function startersOf(disks: readonly Disk[], { isUefi }: DiskNeed): Disk[] {
+/** `bootDisksOf` returns the disks that a BIOS may start, by the best sign that any disk gives. UEFI gets a boot entry. */
+function bootDisksOf(disks: readonly Disk[], { isUefi }: DiskNeed): Disk[] {
   if (isUefi) return []
   const system = systemOf(disks)
   // A stick may start a system on a disk that the BIOS cannot start. Without such a system, it is the rescue system's.
@@ -133,8 +133,8 @@ function startersOf(disks: readonly Disk[], { isUefi }: DiskNeed): Disk[] {
 }
 
 function bootFirst(chosen: readonly Disk[], disks: readonly Disk[], need: DiskNeed): Disk[] {
-  const starters = startersOf(disks, need)
-  return chosen.toSorted((a, b) => Number(starters.includes(b)) - Number(starters.includes(a)))
+  const bootDisks = bootDisksOf(disks, need)
+  return chosen.toSorted((a, b) => Number(bootDisks.includes(b)) - Number(bootDisks.includes(a)))
 }
 
 function whyNotErased(erased: readonly Disk[], disks: readonly Disk[], need: DiskNeed): string | undefined {
@@ -168,18 +168,18 @@ function whyNotStarted(erased: readonly Disk[], disks: readonly Disk[], need: Di
   if (need.isBootSet || (isRescued && !erased.some(one => system.includes(one)))) return undefined
   const orSet = (chosen: readonly Disk[]) =>
     `make it start ${chosen[0]!.name}, and give ${flag(need, chosen)} --boots-from-disk ${need.machine}`
-  const starters = startersOf(disks, need)
-  const [starter] = [...starters.filter(one => erased.includes(one)), ...starters]
-  if (starter === first && first.size < need.bytesMin && erased.length > 1)
+  const bootDisks = bootDisksOf(disks, need)
+  const [bootDisk] = [...bootDisks.filter(one => erased.includes(one)), ...bootDisks]
+  if (bootDisk === first && first.size < need.bytesMin && erased.length > 1)
     return `the BIOS starts ${first.name}, which has only ${gigabytes(first.size)}; ${orSet([...erased.slice(1), first])}`
-  if (starter !== undefined && !starters.includes(first)) {
-    const both = flag(need, [starter, ...erased.filter(one => one !== starter)])
-    const there = `give ${both}, which erases all of these and puts Orlop on ${starter.name}; or `
-    const way = `${starter.size < need.bytesMin ? '' : there}${orSet(erased)}`
-    return `the BIOS would start ${starter.name}, which has the boot loader, and not ${first.name}; ${way}`
+  if (bootDisk !== undefined && !bootDisks.includes(first)) {
+    const both = flag(need, [bootDisk, ...erased.filter(one => one !== bootDisk)])
+    const there = `give ${both}, which erases all of these and puts Orlop on ${bootDisk.name}; or `
+    const way = `${bootDisk.size < need.bytesMin ? '' : there}${orSet(erased)}`
+    return `the BIOS would start ${bootDisk.name}, which has the boot loader, and not ${first.name}; ${way}`
   }
   // A disk that has only the old root starts nothing by itself.
-  const old = system.filter(one => !erased.includes(one) && (need.isUefi || starters.includes(one)))
+  const old = system.filter(one => !erased.includes(one) && (need.isUefi || bootDisks.includes(one)))
   if (old.length === 0) return undefined
   const way = `give ${flag(need, [...erased, ...old])}, which erases all of these; or ${orSet(erased)}`
   return `the firmware would start the old system on ${old[0]!.name}; ${way}`

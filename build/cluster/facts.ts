@@ -1,4 +1,4 @@
-// The look at a server: one script that changes nothing. All that it reports is a stranger's text.
+// The probe of a server: one script that changes nothing. All that it reports is a stranger's text.
 
 import { printable } from '#lib/printable.ts'
 import { DISK_COMMANDS, type Disk, type Mount, readDisks, readMounts, readUsage } from './block-devices.ts'
@@ -47,7 +47,7 @@ export interface Facts {
   kexec: 'allowed' | 'signed-only' | 'off'
   /** Before version 246, systemd restarts into the old system if the program kexec is missing. */
   needsKexecTools?: boolean
-  /** The programs among `JUMP_TOOLS` and `BUILD_TOOLS` that it does not have. */
+  /** The programs among `TAKEOVER_TOOLS` and `BUILD_TOOLS` that it does not have. */
   lacks?: string[]
   /** For each section that could not be read, a sentence that says why. The facts that come from it are void. */
   unread?: Partial<Record<keyof typeof NEEDED | 'listening', string>>
@@ -87,7 +87,7 @@ interface Place {
 }
 
 /** The programs that the scripts use on the old system: to start Orlop, and to build for a computer that cannot. */
-export const JUMP_TOOLS = 'cat chmod cp head mkdir mv rm sha256sum ssh-keygen sync tail tr wc'.split(' ')
+export const TAKEOVER_TOOLS = 'cat chmod cp head mkdir mv rm sha256sum ssh-keygen sync tail tr wc'.split(' ')
 export const BUILD_TOOLS = ['tar', 'flock']
 
 /** The sections without which there is no plan: the program that gives each, and what it tells. */
@@ -131,7 +131,7 @@ const COMMANDS = {
   kexecLimit: 'cat /proc/sys/kernel/kexec_load_limit_reboot',
   systemd:
     '[ -d /run/systemd/system ] && [ ! -x /sbin/kexec ] && [ ! -x /usr/sbin/kexec ] && systemctl --version',
-  lacks: `for name in ${[...JUMP_TOOLS, ...BUILD_TOOLS].join(' ')}; do [ -x "$(command -v "$name")" ] || echo "$name"; done`,
+  lacks: `for name in ${[...TAKEOVER_TOOLS, ...BUILD_TOOLS].join(' ')}; do [ -x "$(command -v "$name")" ] || echo "$name"; done`,
   lockdown: 'cat /sys/kernel/security/lockdown',
   busy: `systemctl is-system-running; systemctl is-active ${INSTALL_UNIT}`,
   ...DISK_COMMANDS,
@@ -152,6 +152,7 @@ done`,
   erasing: `cat ${JOB_FOLDER}/erasing`,
 }
 
+/** `LOOK` is the script that probes a server. */
 export const LOOK: Script = sectionsScript('look', {
   ...COMMANDS,
   ...Object.fromEntries(
@@ -195,7 +196,7 @@ export function readFacts(output: string): Facts {
           ? 'virtual'
           : 'metal',
     ...startOf(sections),
-    lacks: [...JUMP_TOOLS, ...BUILD_TOOLS].filter(name => linesOf(sections.lacks).includes(name)),
+    lacks: [...TAKEOVER_TOOLS, ...BUILD_TOOLS].filter(name => linesOf(sections.lacks).includes(name)),
     unread: unreadOf(sections),
     isBusy: word('busy', 0) === 'stopping' || /^activ(e|ating)$/.test(word('busy', 1)),
     disks: readDisks(sections),

@@ -91,16 +91,16 @@ function whyClosed({ target, isRoot }: AppPort): string | undefined {
 /**
  * `withPorts` turns the firewall on for a new cluster. It returns the settings, and a line for each port of the app.
  *
- * @param wished the entries of `--open`
+ * @param requested the entries of `--open`
  */
 export function withPorts(
   settings: FirewallSettings,
-  wished: readonly string[],
+  requested: readonly string[],
   ports: readonly AppPort[],
 ): { settings: Required<FirewallSettings>; lines: string[] } {
   const open = [...(settings.open ?? [])]
   const known = new Set(policyOf(settings).open.map(openingText))
-  open.push(...new Set(wished.filter(entry => !known.has(entry))))
+  open.push(...new Set(requested.filter(entry => !known.has(entry))))
   const given = policyOf({ firewall: true, open })
   const lines: string[] = []
   const sorted = ports.toSorted((a, b) => a.protocol.localeCompare(b.protocol) || a.first - b.first)

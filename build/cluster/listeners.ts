@@ -27,8 +27,8 @@ export interface Listening {
   containerBytes: number
 }
 
-/** `Loaded` is the field `firewall` of `meshctl status --json`: what a machine's kernel has now. */
-export interface Loaded {
+/** `LoadedFirewall` is the field `firewall` of `meshctl status --json`: what a machine's kernel has now. */
+export interface LoadedFirewall {
   closed: boolean
   open: string[]
   failure?: string
@@ -57,8 +57,8 @@ export const LISTENERS: Script = sectionsScript('listing the ports', {
 })
 
 /** `loadedOf` reads `meshctl status --json`. It returns undefined if meshd does not answer. */
-export function loadedOf(text: string | undefined): Loaded | undefined {
-  const status = jsonOf<{ members: unknown; firewall: Loaded }>(text)
+export function loadedOf(text: string | undefined): LoadedFirewall | undefined {
+  const status = jsonOf<{ members: unknown; firewall: LoadedFirewall }>(text)
   if (status?.members === undefined) return undefined
   if (!status.firewall) return { closed: false, open: [], ignoresPolicy: true }
   const { closed, open, failure, refused } = status.firewall

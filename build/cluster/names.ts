@@ -59,13 +59,13 @@ export function meansServer(
 }
 
 /** `readDiskWishes` reads `NAME=DISK[,DISK]…`, and returns the disks by the names of the servers. @throws UserError */
-export function readDiskWishes(wishes: readonly string[], servers: readonly Named[]): Map<string, string[]> {
-  const entries = wishes.map((wish): [string, string[]] => {
-    const [, word, list] = /^(.+)=((?:(?:\/dev\/)?[a-z][a-z0-9]*,?)+)$/.exec(wish) ?? []
+export function readDiskWishes(flags: readonly string[], servers: readonly Named[]): Map<string, string[]> {
+  const entries = flags.map((flag): [string, string[]] => {
+    const [, word, list] = /^(.+)=((?:(?:\/dev\/)?[a-z][a-z0-9]*,?)+)$/.exec(flag) ?? []
     const server = servers.find(one => meansServer(word ?? '', one))
     if (server === undefined)
       throw new UserError(
-        `--disk ${printable(wish)} names no server and disk`,
+        `--disk ${printable(flag)} names no server and disk`,
         `write --disk ${servers[0]?.name}=sda`,
       )
     return [server.name, [...new Set(list!.replaceAll('/dev/', '').split(',').filter(Boolean))]]
@@ -75,8 +75,8 @@ export function readDiskWishes(wishes: readonly string[], servers: readonly Name
   return new Map(entries)
 }
 
-/** `readBootWishes` returns the names of the servers that `--boots-from-disk` means. @throws UserError */
-export function readBootWishes(words: readonly string[], servers: readonly Named[]): string[] {
+/** `readBootFlags` returns the names of the servers that `--boots-from-disk` means. @throws UserError */
+export function readBootFlags(words: readonly string[], servers: readonly Named[]): string[] {
   return words.map(word => {
     const server = servers.find(one => meansServer(word, one))
     if (server === undefined)

@@ -12,9 +12,9 @@ import {
   memoryNotes,
   WAY_AROUND,
   whyNoFirmware,
-  whyNoJump,
   whyNoLogin,
   whyNoMachine,
+  whyNoMemoryBoot,
   whyNoRoot,
 } from './refusals.ts'
 import { type Machine, publicAddress, type Settings } from './settings.ts'
@@ -47,12 +47,14 @@ export interface Server {
   isBootSet?: boolean
 }
 
-export interface Ground extends Image {
+export interface PlanContext extends Image {
   /** The hashes of the cluster's root documents. */
   trusted: readonly string[]
   /** The boot id of this computer, if it has one. */
   ownBootId: string | undefined
 }
+/** @deprecated Use `PlanContext`. */
+export type Ground = PlanContext
 
 export interface Planned {
   machine: Machine
@@ -87,13 +89,13 @@ const REINSTALL =
 /** `planServers` returns the plan, and all reasons against it. With a reason, nothing may be changed. */
 export function planServers(
   servers: readonly Server[],
-  ground: Ground,
+  context: PlanContext,
 ): { planned: Planned[]; refusals: string[] } {
   const refusals: string[] = []
   const fit: Omit<Planned, 'machine'>[] = []
   for (const server of servers) {
     const { ownNetwork } = server
-    const { stage, erased, reasons, notes = [], lostCards = [] } = judge(server, ground)
+    const { stage, erased, reasons, notes = [], lostCards = [] } = judge(server, context)
     const facts = withoutCards(server.facts, lostCards)
     const twin = servers.find(
       other => other.facts.bootId === facts.bootId && facts.bootId !== '' && !facts.unread?.bootId,
@@ -118,9 +120,9 @@ export function planServers(
     })
   }
   if (refusals.length > 0) return { planned: [], refusals }
-  const machines = machinesOf(servers, fit, ground.settings)
+  const machines = machinesOf(servers, fit, context.settings)
   const all = [
-    ...ground.settings.machines.filter(one => !servers.some(({ name }) => name === one.name)),
+    ...context.settings.machines.filter(one => !servers.some(({ name }) => name === one.name)),
     ...machines,
   ]
   for (const { name, ssh, address } of machines) {
@@ -145,10 +147,10 @@ function withoutCards(facts: Facts, lost: readonly string[]): Facts {
   return lost.length === 0 ? facts : { ...facts, network: { ...network, addresses, keeps } }
 }
 
-function judge(server: Server, ground: Ground): Verdict {
+function judge(server: Server, context: PlanContext): Verdict {
   const { name, facts } = server
-  const known = ground.settings.machines.find(one => one.name === name)
-  const stage = stageOf(server, known, ground)
+  const known = context.settings.machines.find(one => one.name === name)
+  const stage = stageOf(server, known, context)
   if (typeof stage !== 'string') return { stage: 'foreign', erased: [], reasons: [stage.refusal] }
   if (stage === 'written' || stage === 'installed') return { stage, erased: [], reasons: [] }
   if (stage === 'memory') {
@@ -160,18 +162,18 @@ function judge(server: Server, ground: Ground): Verdict {
     }
   }
   if (stage === 'spare') return { stage, erased: [], reasons: whyNoNetwork(server, stage) }
-  const hopeless = stage === 'foreign' ? whyNoMachine(facts, ground.ownBootId) : undefined
-  return hopeless ? { stage, erased: [], reasons: [hopeless] } : judgeFresh(server, stage, known, ground)
+  const hopeless = stage === 'foreign' ? whyNoMachine(facts, context.ownBootId) : undefined
+  return hopeless ? { stage, erased: [], reasons: [hopeless] } : judgeFresh(server, stage, known, context)
 }
 
 /** `judgeFresh` judges a server that still has its old disks, and on which this cluster has never run. */
-function judgeFresh(server: Server, stage: Stage, known: Machine | undefined, ground: Ground): Verdict {
+function judgeFresh(server: Server, stage: Stage, known: Machine | undefined, context: PlanContext): Verdict {
   const { name, facts, ownNetwork, isBootSet } = server
   const { listening: _, ...unread } = facts.unread ?? {}
   const isForeign = stage === 'foreign'
   const choice = unread.disks || unread.mounts ? undefined : chooseFor(server, known)
   const erased = choice && 'erased' in choice ? choice.erased : []
-  const { reasons, notes, lostCards } = checkDrivers(facts, erased[0], ground)
+  const { reasons, notes, lostCards } = checkDrivers(facts, erased[0], context)
   const doubts = isForeign && erased[0] ? whyNoFirmware(facts, erased[0], name) : []
   const outside = natAddressOf(facts.network, server.reachedAt)
   if (outside !== undefined) notes.push(`${outside} is forwarded to it, and must be fixed at the provider`)
@@ -185,7 +187,7 @@ function judgeFresh(server: Server, stage: Stage, known: Machine | undefined, gr
     lostCards,
     reasons: [
       ...Object.values(unread).map(why => `${why}; install or mend that, or ${WAY_AROUND}`),
-      ...(isForeign ? whyNoJump(facts, ground.settings) : []),
+      ...(isForeign ? whyNoMemoryBoot(facts, context.settings) : []),
       ...whyNoNetwork(server, stage),
       ...whyNoLogin(facts, Object.keys(ownNetwork).length > 0),
       ...(choice && 'refusal' in choice ? [choice.refusal] : []),
@@ -216,9 +218,9 @@ function chooseFor(server: Server, known: Machine | undefined): ReturnType<typeo
 function stageOf(
   { name, facts }: Server,
   known: Machine | undefined,
-  ground: Ground,
+  context: PlanContext,
 ): Stage | { refusal: string } {
-  const { id } = ground.settings
+  const { id } = context.settings
   const { orlop } = facts
   const identity = orlop?.identity
   const owner = facts.owners.find(one => one.id === id)
@@ -246,7 +248,7 @@ function stageOf(
       : { refusal: `it runs ${facts.system}, and its disk has ${name} already; start it from that disk` }
   if (identity !== undefined) return 'memory'
   if (orlop === undefined) return 'foreign'
-  if (ground.trusted.includes(orlop.trust)) return orlop.isOnDisk ? 'spare' : 'disc'
+  if (context.trusted.includes(orlop.trust)) return orlop.isOnDisk ? 'spare' : 'disc'
   return {
     refusal: `it runs an Orlop that trusts other keys, and allows no kexec; name the folder of the cluster that it was in with --cluster, or ${REINSTALL}`,
   }

@@ -1,10 +1,10 @@
-// The reasons why a server could not run Orlop, as far as the look can see them. Each names a way out.
+// The reasons why a server could not run Orlop, as far as the probe can see them. Each names a way out.
 
 import { ARCHITECTURES, ARCHS, archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
 import type { ModuleRules } from '../kernel/rules.ts'
 import { type Disk, gigabytes } from './disks.ts'
 import { judgeDriver, type KernelDrivers } from './drivers.ts'
-import { type Facts, JUMP_TOOLS } from './facts.ts'
+import { type Facts, TAKEOVER_TOOLS } from './facts.ts'
 import { isPublic } from './network/addresses.ts'
 import { WORK_PLACES } from './scripts/places.ts'
 import type { Settings } from './settings.ts'
@@ -22,7 +22,7 @@ const MIB = 2 ** 20
 /** Loading takes twice the size of the initrd. A rescue system holds it once more. A server of 1 GiB may show 840 MiB. */
 const MEMORY_MIN = { disk: 800 * MIB, rescue: 1400 * MIB }
 const LOAD_BYTES = 500 * MIB
-const JUMP_BYTES_MAX = 400 * MIB
+const KEXEC_BYTES_MAX = 400 * MIB
 /** The roots of systems that run from memory or from the network. */
 const DISKLESS = /^(overlay(fs)?|aufs|tmpfs|ramfs|rootfs|squashfs|erofs|iso9660|nfs4?|fuse\.unionfs.*|)$/
 export const WAY_AROUND =
@@ -43,12 +43,12 @@ export function whyNoMachine({ bootId, kind }: Facts, ownBootId: string | undefi
 
 /** `workPlaceOf` returns the folder that takes kernel, initrd and kexec. One in memory comes last. */
 export function workPlaceOf({ places = [] }: Facts): string | undefined {
-  const fit = places.filter(({ freeBytes, obstacle }) => freeBytes >= JUMP_BYTES_MAX && !obstacle)
+  const fit = places.filter(({ freeBytes, obstacle }) => freeBytes >= KEXEC_BYTES_MAX && !obstacle)
   return (fit.find(({ isInMemory }) => !isInMemory) ?? fit[0])?.path
 }
 
-/** `whyNoJump` says why the old system cannot start Orlop from memory. */
-export function whyNoJump(facts: Facts, settings: Settings): string[] {
+/** `whyNoMemoryBoot` says why the old system cannot start Orlop from memory. */
+export function whyNoMemoryBoot(facts: Facts, settings: Settings): string[] {
   const { unread = {}, lacks = [], places = [] } = facts
   const reasons = unread.uname === undefined ? whyNotProcessor(facts, settings) : []
   const memory = facts.memoryBytes + (facts.crashBytes ?? 0)
@@ -64,10 +64,10 @@ export function whyNoJump(facts: Facts, settings: Settings): string[] {
     reasons.push(
       usable === undefined
         ? `${WORK_PLACES.join(', ')} are all noexec or read-only; run \`mount -o remount,rw,exec\` on one of their file systems`
-        : `${usable.path} has ${gigabytes(usable.freeBytes)} free; make room for ${gigabytes(JUMP_BYTES_MAX)}`,
+        : `${usable.path} has ${gigabytes(usable.freeBytes)} free; make room for ${gigabytes(KEXEC_BYTES_MAX)}`,
     )
   }
-  const missing = lacks.filter(name => JUMP_TOOLS.includes(name))
+  const missing = lacks.filter(name => TAKEOVER_TOOLS.includes(name))
   if (missing.length > 0) reasons.push(`it lacks ${missing.join(', ')}; install that, or ${WAY_AROUND}`)
   return [...reasons, ...whyNoKexec(facts)]
 }
@@ -107,7 +107,7 @@ function whyNotProcessor({ processor, isUefi }: Facts, { architecture = DEFAULT_
     : [`it does not start by UEFI, which Orlop needs on ${arch}`]
 }
 
-/** `whyNoRoot` objects to a root that lies neither in memory nor on a disk that the look knows. */
+/** `whyNoRoot` objects to a root that lies neither in memory nor on a disk that the probe knows. */
 export function whyNoRoot(facts: Facts): string | undefined {
   return isRescue(facts) && !DISKLESS.test(facts.rootType ?? '')
     ? `its root (${facts.rootType}) lies on none of its disks, so it is unknown how it starts`

@@ -12,8 +12,8 @@ export interface Refusal {
   reason: string
 }
 
-/** `Ending` is what is left of an ssh whose script has not begun. */
-export interface Ending {
+/** `SshExit` is what is left of an ssh whose script has not begun. */
+export interface SshExit {
   status: number
   stdout: string
   stderr: string
@@ -32,7 +32,7 @@ const NO_SHELL = /account is (currently )?not available|allows sftp connections 
 const ANOTHER_USER = 'log in as another user, who is root or has sudo'
 
 /** `refusalOf` says why a script has not begun. */
-export function refusalOf({ status, stdout, stderr }: Ending, destination: Destination): Refusal {
+export function refusalOf({ status, stdout, stderr }: SshExit, destination: Destination): Refusal {
   const [printed, errors] = [linesIn(stdout), linesIn(stderr)]
   if (status === SSH_FAILED) return failureOfSsh(errors)
   const find = (words: RegExp) => [...printed, ...errors].findLast(line => words.test(line))

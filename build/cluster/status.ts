@@ -9,7 +9,7 @@ import type { Group, Rollout } from '../../update-engine/server/api.ts'
 import { describeOrlop, type OrlopVersion } from '../version.ts'
 import { membersWanted } from './etcd.ts'
 import { openWords } from './firewall.ts'
-import { earlierLine, type Loaded, loadedOf } from './listeners.ts'
+import { earlierLine, type LoadedFirewall, loadedOf } from './listeners.ts'
 import { LOADERS_COMMAND, LOADERS_FILE, loaderNotes } from './loaders.ts'
 import { newestOrlop } from './order.ts'
 import { after, jsonOf, linesOf, type Script, sectionsScript } from './script.ts'
@@ -50,7 +50,7 @@ interface MachineStatus {
   /** The version that is installed, and waits for a restart. */
   waiting: string | null
   /** The policy that its kernel has now; null if its meshd does not answer. */
-  firewall?: Loaded | null
+  firewall?: LoadedFirewall | null
 }
 
 /** `statusScript` is the survey, with what only a person wants to know. */
@@ -87,13 +87,13 @@ export function statusOf(
   nowMs: number,
   waitsForKeys = false,
 ): Status {
-  const speaker = speakerOf(cluster)?.seen
+  const etcdHost = speakerOf(cluster)?.seen
   const problems: string[] = []
   const machines = cluster.map(({ machine, seen, trouble }): MachineStatus => {
     const { name, address } = machine
     const own = seen === undefined ? [`is unreachable: ${trouble}`] : problemsOf(machine, seen, cluster)
     problems.push(...own.map(problem => `${name} ${problem}`))
-    const member = speaker?.members.find(one => one.address === address)
+    const member = etcdHost?.members.find(one => one.address === address)
     const agent = jsonOf<AgentStatus>(seen?.sections.agent)
     return {
       name,
@@ -102,7 +102,7 @@ export function statusOf(
       version: seen?.version ?? null,
       orlop: seen?.orlop ?? null,
       etcd:
-        speaker === undefined
+        etcdHost === undefined
           ? null
           : member === undefined
             ? 'proxy'
@@ -113,12 +113,12 @@ export function statusOf(
       firewall: loadedOf(seen?.sections.peers) ?? null,
     }
   })
-  const voters = speaker?.members.filter(({ isLearner }) => !isLearner).length ?? 0
-  if (speaker === undefined)
+  const voters = etcdHost?.members.filter(({ isLearner }) => !isLearner).length ?? 0
+  if (etcdHost === undefined)
     problems.push('etcd has no majority; see docs/production.md, "When the majority is lost"')
   else if (voters < membersWanted(cluster.length) || voters === 2)
     problems.push(`etcd has ${voters} members; run \`orlop cluster apply\``)
-  const holders = speaker?.lockHolders ?? []
+  const holders = etcdHost?.lockHolders ?? []
   // The holder's own machine may be the one that is down.
   const asked = speakerOf(cluster)?.machine.name
   for (const { machine, seen } of cluster)
@@ -138,7 +138,7 @@ export function statusOf(
     id: settings.id,
     machines,
     lock:
-      speaker === undefined
+      etcdHost === undefined
         ? null
         : holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
     rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,

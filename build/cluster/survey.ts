@@ -1,4 +1,4 @@
-// The look at a machine of the cluster: one script that changes nothing.
+// The survey of a machine of the cluster: one script that changes nothing.
 
 import { DEPLOY_KEYS_FILE } from '#lib/apps/deploy-keys.ts'
 import { describeFailure } from '#lib/errors.ts'
@@ -165,7 +165,7 @@ export function answering(cluster: readonly Surveyed[]): { machine: Machine; see
   return cluster.flatMap(({ machine, seen }) => (seen === undefined ? [] : [{ machine, seen }]))
 }
 
-/** `speakerOf` returns a machine through which etcd has a majority: a member if possible, and one that stays. */
+/** `speakerOf` returns the machine to ask etcd through. It has a majority, and if possible is a member that stays. */
 export function speakerOf(
   cluster: readonly Surveyed[],
   leaving?: string,

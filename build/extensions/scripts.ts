@@ -4,7 +4,7 @@ const DEEDS =
 /** Shell words that may precede a command. */
 const BEFORE = /^(if|then|else|elif|do|while|until|!|\{|\(|&&|\|\||exec|command)$/
 /**
- * Lines that debhelper writes: presets, sysusers.d and tmpfiles.d do their work, and the builder looks for those
+ * Lines that debhelper writes: presets, sysusers.d and tmpfiles.d do their work, and the build looks for those
  * itself.
  */
 const GENERATED = /^# Automatically added by .*?^# End automatically added section$/gms

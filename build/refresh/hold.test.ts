@@ -3,7 +3,7 @@ import t from 'tap'
 import { candidateFrom, PackageIndex } from '../deb/index.ts'
 import { lockedOf } from '../deb/lock.ts'
 import { resolveGroup } from '../deb/resolve.ts'
-import { lockHolding, ownersWishes } from './hold.ts'
+import { lockHolding, ownersRequests } from './hold.ts'
 
 /** A package is `SOURCE/NAME VERSION`, and then its other fields. */
 function stanzaOf(line) {
@@ -41,14 +41,19 @@ function archiveOf(lines, date) {
 }
 
 /** The mirror has `uploads` in place of the packages of those names, and lacks the ones in `gone`. */
-async function resolved(uploads, { wishes = [], gone = [], describe } = {}) {
+async function resolved(uploads, { requests = [], gone = [], describe } = {}) {
   const nameOf = line => line.split(/[/ ]/)[1]
   const left = OLD.filter(line => ![...uploads.map(nameOf), ...gone].includes(nameOf(line)))
   const { index, resolve } = archiveOf([...left, ...uploads], 20)
   const baseline = archiveOf(OLD, 10).resolve()
   const fromFiles = async kept =>
     kept.map(item => candidateFrom(item, stanzaOf(OLD.find(line => nameOf(line) === item.name))))
-  const holding = { baseline, wishes, metas: ['linux-image-amd64'], describe: describe ?? fromFiles }
+  const holding = {
+    baseline,
+    requests,
+    metas: ['linux-image-amd64'],
+    describe: describe ?? fromFiles,
+  }
   const { lock, holds } = await lockHolding(index, resolve, holding)
   const changed = lock.packages.filter(({ sha256 }) => !baseline.packages.some(old => old.sha256 === sha256))
   return {
@@ -97,7 +102,7 @@ const CASES = {
   ],
   'the kernel is held, although its name has changed and the old one has left the index': [
     [SSHD, ...KERNEL],
-    { wishes: ownersWishes(['linux']), gone: ['linux-image-1'] },
+    { requests: ownersRequests(['linux']), gone: ['linux-image-1'] },
     ['sshd 2'],
     ['linux 1, not 2: owner: "hold" in cluster.yml names it'],
   ],
@@ -111,7 +116,7 @@ const CASES = {
   ],
   'a package that needs the newer version of a held one is held too': [
     ['openssh/sshd 2 Depends: libssl (>= 2)', 'openssl/libssl 2', ...KERNEL],
-    { wishes: ownersWishes(['libssl']) },
+    { requests: ownersRequests(['libssl']) },
     ['linux-image-2 2'],
     [
       'openssl 1, not 2: owner: "hold" in cluster.yml names it',
@@ -120,7 +125,7 @@ const CASES = {
   ],
   'a higher version than the refused one is taken': [
     [SSHD, 'openssl/libssl 3'],
-    { wishes: ['openssh', 'openssl'].map(source => ({ source, upTo: '2', cause: 'back', why: 'so' })) },
+    { requests: ['openssh', 'openssl'].map(source => ({ source, upTo: '2', cause: 'back', why: 'so' })) },
     ['libssl 3'],
     ['openssh 1, not 2: back: so'],
   ],
@@ -133,7 +138,7 @@ for (const [name, [uploads, options, changed, held]] of Object.entries(CASES))
   })
 
 t.test("a held package has its old index's date, by which the snapshot service finds it", async t => {
-  const { lock } = await resolved([SSHD], { wishes: ownersWishes(['sshd']) })
+  const { lock } = await resolved([SSHD], { requests: ownersRequests(['sshd']) })
   t.strictSame(
     lock.packages.flatMap(({ name, date }) => (date ? [[name, date]] : [])),
     [['sshd', 10]],

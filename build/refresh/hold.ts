@@ -7,8 +7,8 @@ import { UnresolvedError } from '../deb/resolve.ts'
 import { compareVersions } from '../deb/version.ts'
 import { sourceNameOf, uploadsBetween } from './compare.ts'
 
-/** `HoldWish` asks to hold a source, or `node`. The name of one of a source's packages does as well. */
-export interface HoldWish {
+/** `HoldRequest` asks to hold a source, or `node`. The name of one of a source's packages does as well. */
+export interface HoldRequest {
   source: string
   /** A higher version is taken. Absent, none is. */
   upTo?: string
@@ -29,7 +29,7 @@ export interface Hold {
 export interface Holding {
   /** The lock of the last release. */
   baseline: Lock
-  wishes: readonly HoldWish[]
+  requests: readonly HoldRequest[]
   /** The wanted packages that only stand for another one, as the kernel's does. */
   metas: readonly string[]
   /** Returns packages of the baseline with their dependencies, which no index may know any longer. None: it is not held. */
@@ -43,24 +43,24 @@ export interface HeldLock {
   offered: Map<string, Candidate[]>
 }
 
-/** `ownersWishes` takes the names under `hold:` of cluster.yml. */
-export function ownersWishes(names: readonly string[] = []): HoldWish[] {
+/** `ownersRequests` takes the names under `hold:` of cluster.yml. */
+export function ownersRequests(names: readonly string[] = []): HoldRequest[] {
   return names.map(source => ({ source, cause: 'owner', why: '"hold" in cluster.yml names it' }))
 }
 
 /** `holdNode` returns undefined if Node may go from one version to the other. */
-export function holdNode(wishes: readonly HoldWish[], from: string, to: string): Hold | undefined {
-  const wish = from === to ? undefined : wishFor(wishes, ['node'], to)
-  return wish && { source: 'node', from, to, cause: wish.cause, why: wish.why }
+export function holdNode(requests: readonly HoldRequest[], from: string, to: string): Hold | undefined {
+  const request = from === to ? undefined : requestFor(requests, ['node'], to)
+  return request && { source: 'node', from, to, cause: request.cause, why: request.why }
 }
 
-/** `wishFor` returns the first wish that holds this version of a source. */
-function wishFor(
-  wishes: readonly HoldWish[],
+/** `requestFor` returns the first request that holds this version of a source. */
+function requestFor(
+  requests: readonly HoldRequest[],
   names: readonly string[],
   version: string,
-): HoldWish | undefined {
-  return wishes.find(
+): HoldRequest | undefined {
+  return requests.find(
     ({ source, upTo }) =>
       names.includes(source) && (upTo === undefined || compareVersions(version, upTo) <= 0),
   )
@@ -78,8 +78,8 @@ export async function lockHolding(
   resolve: () => Lock,
   holding: Holding,
 ): Promise<HeldLock> {
-  const holder = new Holder(index, holding)
-  await holder.holdWished()
+  const holder = new HoldResolver(index, holding)
+  await holder.holdRequested()
   for (;;) {
     try {
       return holder.finish(resolve())
@@ -89,7 +89,7 @@ export async function lockHolding(
   }
 }
 
-class Holder {
+class HoldResolver {
   readonly #index: PackageIndex
   readonly #holding: Holding
   /** The baseline's packages, by their source. */
@@ -103,16 +103,16 @@ class Holder {
     this.#kept = Map.groupBy(holding.baseline.packages, sourceNameOf)
   }
 
-  async holdWished(): Promise<void> {
+  async holdRequested(): Promise<void> {
     for (const [source, packages] of this.#kept) {
       const change = this.#changeOf(source)
       if (change === undefined || change.to === '') continue
       const names = [...packages, ...this.#metasOf(source)].map(({ name }) => name)
-      const wish = wishFor(this.#holding.wishes, [source, ...names], change.to)
+      const request = requestFor(this.#holding.requests, [source, ...names], change.to)
       // Machines never get a lower version, since they may have data that the higher one has written.
       if (compareVersions(change.to, change.from) < 0)
         await this.#hold({ ...change, cause: 'withdrawn', why: `the mirror has only the older ${change.to}` })
-      else if (wish !== undefined) await this.#hold({ ...change, cause: wish.cause, why: wish.why })
+      else if (request !== undefined) await this.#hold({ ...change, cause: request.cause, why: request.why })
     }
   }
 

@@ -3,7 +3,7 @@ import { compareVersions } from '../../update-engine/release/version.ts'
 const TRIAL = /(?:^|[-.])dev\.\d{6}\.\d{1,6}$/
 
 /**
- * Returns a version for a trial release. It is above `base` and every trial before it, so that machines take it, and
+ * Returns a version for a trial release. It is above `base` and every earlier one, so that machines take it, and
  * below the next version that `base` could get. 0.1.0 gives 0.1.1-dev.261218.171305, from the date and the time of day.
  */
 export function trialVersion(base: string, nowMs: number): string {
@@ -16,7 +16,7 @@ export function trialVersion(base: string, nowMs: number): string {
   return `${major}.${minor}.${Number(patch) + 1}-${mark}`
 }
 
-/** The version that the next trial has to be above: that of the checkout, or a higher one that was released. */
+/** The version that the next trial release has to be above: that of the checkout, or a higher one that was released. */
 export function trialBase(own: string, released: readonly string[]): string {
   return [own, ...released.filter(version => !TRIAL.test(version))].sort(compareVersions).at(-1)!
 }

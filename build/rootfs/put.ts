@@ -1,7 +1,7 @@
 import type { FileEntry, SymlinkEntry } from './entry.ts'
 import type { Tree } from './tree.ts'
 
-/** Puts things that the builder makes itself: owned by root, with one time. */
+/** Puts things that the build makes itself: owned by root, with one time. */
 export class Maker {
   readonly tree: Tree
   readonly mtime: number

@@ -150,7 +150,7 @@ export function addMember(accounts: Accounts, user: string, group: string, place
 }
 
 /**
- * `derivedId` depends on the name alone, so each release and each builder gives an account the same number, in
+ * `derivedId` depends on the name alone, so each release and each build gives an account the same number, in
  * whatever order accounts come and go. Its results must never change, since files on STATE carry them.
  */
 export function derivedId(name: string): number {

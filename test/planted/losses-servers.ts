@@ -183,7 +183,7 @@ export const SERVERS_LOSSES: readonly Mistake[] = [
       'the nightly run overrules a pause',
       'nightly/host/night',
       'nightly/host/night',
-      "if (fleet.rollout?.state !== 'paused') delete",
+      "if (group.rollout?.state !== 'paused') delete",
       'delete',
     ),
     grep: '/a pause holds/',

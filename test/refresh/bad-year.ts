@@ -7,7 +7,7 @@ import { fixesLines, fixesTrouble } from '#lib/fixes/judge.ts'
 import { silent } from '#lib/progress.ts'
 import { seeded } from '#lib/seeded.ts'
 import { Releases } from '../../build/cluster/host/releases.ts'
-import { runNight, type Works } from '../../build/cluster/nightly/host/night.ts'
+import { type NightlyIo, runNight } from '../../build/cluster/nightly/host/night.ts'
 import { firstReport, type Order, patienceOf, startOf } from '../../build/cluster/order.ts'
 import { openKeys } from '../../build/release/host/keeper.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
@@ -99,7 +99,7 @@ export class BadYear {
     }
   }
 
-  async #create(folder: string): Promise<{ order: Order; works: Works }> {
+  async #create(folder: string): Promise<{ order: Order; works: NightlyIo }> {
     const { debian } = this
     const keys = (await openKeys(join(folder, 'keys'))).folder
     const plan = {
@@ -129,7 +129,7 @@ export class BadYear {
     const orlop = { version: '0.5.0', date: 0 }
     const order = { name: 'core-0', stamp: 'first', orlop, patienceMs: patienceOf(this.#window) } as Order
     this.#report = JSON.stringify(firstReport(order, BEGIN, true))
-    const works: Works = {
+    const works: NightlyIo = {
       ...{ releases, signal: new AbortController().signal, note: () => {} },
       builder: async job => {
         if (!job.isLookOnly) this.#pass(BUILD_MS)

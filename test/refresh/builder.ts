@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import { decodeReport } from '#lib/fixes/codec.ts'
 import { silent } from '#lib/progress.ts'
 import { Releases } from '../../build/cluster/host/releases.ts'
-import { runNight, type Works } from '../../build/cluster/nightly/host/night.ts'
+import { type NightlyIo, runNight } from '../../build/cluster/nightly/host/night.ts'
 import { firstReport, type Order } from '../../build/cluster/order.ts'
 import { openKeys } from '../../build/release/host/keeper.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
@@ -31,7 +31,7 @@ export async function afterNodesFix(t: Test) {
   const first = { name: 'core-01', stamp: served.path, patienceMs: DAY_MS, orlop: ORLOP } as Order
   let report = JSON.stringify(firstReport(first, debian.now, true))
   /** Returns the outcome, the roll-outs that it has started, and its failure. */
-  const night = async (releases: Releases, works: Partial<Works> = {}, orlop = ORLOP) => {
+  const night = async (releases: Releases, works: Partial<NightlyIo> = {}, orlop = ORLOP) => {
     const targets: string[] = []
     const order = { name: 'core-01', stamp: releases.path, patienceMs: DAY_MS, orlop } as Order
     const outcome = await runNight(order, {

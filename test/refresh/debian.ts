@@ -11,7 +11,7 @@ import { type Lock, type LockedPackage, lockedOf } from '../../build/deb/lock.ts
 import { resolveGroup } from '../../build/deb/resolve.ts'
 import { type Contents, changesBetween, contentsOf, inputsOf } from '../../build/refresh/compare.ts'
 import { holdNode, lockHolding } from '../../build/refresh/hold.ts'
-import type { Look, LookWish } from '../../build/refresh/host/look.ts'
+import type { FixCheck, FixCheckOptions } from '../../build/refresh/host/look.ts'
 import type { Change } from '../../build/refresh/notes.ts'
 import { warningsOn } from '../../build/refresh/warnings.ts'
 import { DAY_MS } from '../../build/release/time.ts'
@@ -87,7 +87,7 @@ export class MadeUpDebian {
     await writeFile(join(job.out, PARTS_FILE), JSON.stringify(parts))
   }
 
-  async #look({ baseline, dateMin = 0, holds: wishes }: LookWish): Promise<Look> {
+  async #look({ baseline, dateMin = 0, holds: requests }: FixCheckOptions): Promise<FixCheck> {
     const { kind, since } = this.fault
     if (kind === 'mirror down') throw new UserError('InRelease: status 503')
     if (kind === 'wrong signature') throw new UserError('InRelease: the signature of the index is not valid')
@@ -110,11 +110,16 @@ export class MadeUpDebian {
     const describe = async (kept: readonly LockedPackage[]) =>
       kept.map(item => candidateFrom(item, stanzaOf(this.#uploadOf(item))))
     const { lock, holds } =
-      baseline && wishes
-        ? await lockHolding(index, resolve, { baseline: baseline.lock, wishes, metas: [], describe })
+      baseline && requests
+        ? await lockHolding(index, resolve, {
+            baseline: baseline.lock,
+            requests,
+            metas: [],
+            describe,
+          })
         : { lock: resolve(), holds: [] }
     const newest = kind === 'node down' ? baseline!.node : this.node
-    const heldNode = baseline && holdNode(wishes ?? [], baseline.node, newest)
+    const heldNode = baseline && holdNode(requests ?? [], baseline.node, newest)
     const node = heldNode?.from ?? newest
     const contents = contentsOf(lock, { variant: undefined, extensions: [] }, node)
     const sources = changesBetween(baseline ?? contents, contents, 'the mirror is behind')

@@ -2,7 +2,7 @@
 // it is away while that one restarts, and then reads what it has stored.
 
 import { seeded } from '#lib/seeded.ts'
-import type { Fleet as Known } from '../../build/cluster/nightly/decide.ts'
+import type { GroupStatus as Known } from '../../build/cluster/nightly/decide.ts'
 import { windowOf } from '../../build/cluster/settings.ts'
 import { soakOf, stagesOf } from '../../build/cluster/window.ts'
 import { parseWindow } from '../../daemons/locksmith/core/window.ts'

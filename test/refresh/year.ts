@@ -11,8 +11,8 @@ import { silent } from '#lib/progress.ts'
 import { seeded } from '#lib/seeded.ts'
 import { troublesOf, unseenOf } from '#lib/troubles/troubles.ts'
 import { Releases } from '../../build/cluster/host/releases.ts'
-import type { Fleet } from '../../build/cluster/nightly/decide.ts'
-import { runNight, type Works } from '../../build/cluster/nightly/host/night.ts'
+import type { GroupStatus } from '../../build/cluster/nightly/decide.ts'
+import { type NightlyIo, runNight } from '../../build/cluster/nightly/host/night.ts'
 import { firstReport, type Order, patienceOf } from '../../build/cluster/order.ts'
 import { openKeys } from '../../build/release/host/keeper.ts'
 import { Passphrases } from '../../build/release/host/passphrase.ts'
@@ -66,7 +66,7 @@ export class Year {
   } as Order
   #report = ''
   #channel!: Channel
-  #rollout: Fleet['rollout']
+  #rollout: GroupStatus['rollout']
   #running: string[] = []
   readonly #made = new Map<string, Upload[]>()
   #alerts = NO_STATE
@@ -202,7 +202,7 @@ export class Year {
     await this.#inspect()
   }
 
-  #works(): Omit<Works, 'releases'> {
+  #works(): Omit<NightlyIo, 'releases'> {
     const { kind } = this.debian.fault
     const unless = <T>(fault: string, value: T): T => {
       if (kind === fault) throw new UserError(`${fault.split(' ')[0]} does not answer`)

@@ -7,7 +7,7 @@ import { apply, rekey } from '../../cluster/host/apply.ts'
 import { mistakesIn, pendingOf } from '../../cluster/host/configure.ts'
 import { discLines, makeDisc } from '../../cluster/host/disc.ts'
 import { awaitHosts, whyNoDns } from '../../cluster/host/dns.ts'
-import type { FirewallWish } from '../../cluster/host/firewall.ts'
+import type { FirewallOptions } from '../../cluster/host/firewall.ts'
 import { Folder } from '../../cluster/host/folder.ts'
 import { grow } from '../../cluster/host/grow.ts'
 import { firstSurvey, needAnswer } from '../../cluster/host/machines.ts'
@@ -31,7 +31,7 @@ import { machineNamed, remove } from '../../cluster/host/remove.ts'
 import type { Session } from '../../cluster/host/session.ts'
 import { Ssh } from '../../cluster/host/ssh.ts'
 import { update } from '../../cluster/host/update.ts'
-import { nameServers, readBootWishes, readDiskWishes } from '../../cluster/names.ts'
+import { nameServers, readBootFlags, readDiskWishes } from '../../cluster/names.ts'
 import { installed, MACHINES_MAX, SETTINGS_FILE, type Settings } from '../../cluster/settings.ts'
 import { sshConfigOf } from '../../cluster/ssh-arguments.ts'
 import { statusLines, statusOf, statusScript } from '../../cluster/status.ts'
@@ -221,7 +221,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
   const bootSet = parsed.all('boots-from-disk')
   asUsage('cluster', () => {
     const named = nameServers(servers, session.folder.settings.machines)
-    return [readDiskWishes(disks, named), readBootWishes(bootSet, named)]
+    return [readDiskWishes(disks, named), readBootFlags(bootSet, named)]
   })
   const words =
     file === undefined
@@ -249,7 +249,7 @@ async function create(session: Session, parsed: Arguments, servers: string[]): P
     isLocked: parsed.set('locked'),
     builder: parsed.text('builder') as Settings['builder'] | undefined,
     wayBackMinutes: parsed.count('way-back', WAY_BACK_MINUTES)!,
-    firewall: parsed.operands[0] === 'create' ? firewallWish(parsed, words) : undefined,
+    firewall: parsed.operands[0] === 'create' ? firewallOptions(parsed, words) : undefined,
     refusals: () => whyNoSequel(session, { words, dns }, isDryRun),
   })
   if (isDryRun || parsed.operands[0] !== 'create') return 0
@@ -299,7 +299,7 @@ async function finish(
 }
 
 /** @param words those of the deploy, if there is one */
-function firewallWish(parsed: Arguments, words: readonly string[] | undefined): FirewallWish {
+function firewallOptions(parsed: Arguments, words: readonly string[] | undefined): FirewallOptions {
   const open = asUsage('cluster', () =>
     parsed.all('open').map(entry => openingText(parseOpening(entry, '--open'))),
   )
@@ -334,7 +334,7 @@ async function iso(session: Session, parsed: Arguments, _: string[], { out }: Cl
   const logins = given.length > 0 ? given : session.folder.logins
   if (logins.length === 0)
     throw new UserError('nobody could log in to the disc', 'name your key with --ssh-key FILE')
-  const wish = {
+  const options = {
     logins,
     out,
     isQuick: parsed.set('quick'),
@@ -342,8 +342,8 @@ async function iso(session: Session, parsed: Arguments, _: string[], { out }: Cl
     variant: parsed.text('variant'),
     arch: archOption(parsed),
   }
-  if (parsed.set('dry-run')) return session.print((await discLines(session, wish)).join('\n'))
-  session.print(await makeDisc(session, wish))
+  if (parsed.set('dry-run')) return session.print((await discLines(session, options)).join('\n'))
+  session.print(await makeDisc(session, options))
   session.progress.note('Start each server from it, and run `orlop cluster create core@ADDRESS…`, or `add`.')
 }
 

@@ -37,10 +37,10 @@ export async function refresh(publisher: Publisher, job: Refresh, context: LookC
     await publishChannels(publisher, channel, { days: job.days, trustsClock })
   const last = lastOf(survey, context.variant)
   const baseline = last && (await contentsOf(publisher, survey, last.version))
-  const look = await lookForFixes({ baseline, isFirst: last === undefined, holds: [] }, context)
-  for (const line of lookLines(look)) context.progress.note(line)
-  const needsPerson = look.warnings.length > 0 || look.held !== undefined
-  const same = last && lockOfSame(look.contents, baseline)
+  const check = await lookForFixes({ baseline, isFirst: last === undefined, holds: [] }, context)
+  for (const line of lookLines(check)) context.progress.note(line)
+  const needsPerson = check.warnings.length > 0 || check.held !== undefined
+  const same = last && lockOfSame(check.contents, baseline)
   const isSame = same !== undefined && holdsSame(last!, await job.build(last!.version, same))
   // A run that was cut off has left its release behind, which no channel has ever named.
   const isLeft = isSame && baseline !== undefined && channel !== undefined && !isNamed(survey, last!.version)
@@ -49,13 +49,13 @@ export async function refresh(publisher: Publisher, job: Refresh, context: LookC
   let release = last!
   if (!isLeft) {
     const version = job.wish.version ?? nextVersion(survey.releases.at(-1)?.release.version, Date.now())
-    const notes = checkNotes([job.wish.notes ?? '', look.notes].filter(text => text !== '').join('\n\n'))
+    const notes = checkNotes([job.wish.notes ?? '', check.notes].filter(text => text !== '').join('\n\n'))
     const planned = await planRelease(publisher, { ...job.wish, version, notes })
-    const parts = await job.build(version, look.contents.lock)
-    const beside = contentsFiles(version, look.contents, planned.signers)
+    const parts = await job.build(version, check.contents.lock)
+    const beside = contentsFiles(version, check.contents, planned.signers)
     release = await makeRelease(planned, { ...parts, beside }, context)
   }
-  if (job.rehearses) await rehearse(publisher, survey, { release, lock: look.contents.lock }, context)
+  if (job.rehearses) await rehearse(publisher, survey, { release, lock: check.contents.lock }, context)
   return { release, needsPerson }
 }
 

@@ -196,7 +196,7 @@ async function plan(parsed: Arguments, context: CliContext): Promise<Plan> {
       ? [`Of the trial releases that no other channel offers, all but the newest ${TRIALS_KEPT} are deleted.`]
       : []),
   ]
-  // A version never changes, and machines take what is published. A trial on this computer is thrown away anyway.
+  // A version never changes, and machines take what is published. A trial release on this computer is thrown away anyway.
   return { lines, asks: !isTrial || parsed.text('publish') !== undefined }
 }
 

@@ -1,13 +1,13 @@
-// The builder makes the parts of a release, here or on a server. It gets no private key: the parts are signed afterwards.
+// The build process makes the parts of a release, here or on a server. It gets no private key: they are signed later.
 
 import type { Arch } from '#lib/architecture.ts'
 import type { Extension } from '../../../update-engine/extensions/document.ts'
 import type { VerityParameters } from '../../../update-engine/slots/verity.ts'
 import type { Contents } from '../../refresh/compare.ts'
-import type { Look, LookWish } from '../../refresh/host/look.ts'
+import type { FixCheck, FixCheckOptions } from '../../refresh/host/look.ts'
 import type { Warning } from '../../refresh/warnings.ts'
 
-/** `Job` is the builder's input. It runs in a folder with the cluster's `keys/` and `image/`. */
+/** `Job` is the input of the build process. It runs in a folder with the cluster's `keys/` and `image/`. */
 export interface Job {
   /** The folder for the parts. */
   out: string
@@ -17,7 +17,7 @@ export interface Job {
   extensions: readonly string[]
   isQuick: boolean
   /** How to find the packages, or those that an earlier job has found. */
-  packages: LookWish | Look
+  packages: FixCheckOptions | FixCheck
   /** Ends when the packages are found. */
   isLookOnly?: boolean
   /** The last release. If the system is still the same, nothing is built. */
@@ -28,7 +28,7 @@ export interface Job {
 
 /** `Parts` is the content of `PARTS_FILE`. */
 export interface Parts {
-  look: Look
+  look: FixCheck
   /** The problems that the build has tolerated. Their keys begin with `build-`. */
   warnings?: Warning[]
   /** Absent if nothing was built. */
@@ -43,12 +43,12 @@ export interface Parts {
   }
 }
 
-/** The builder's last line begins with this after a failure. */
+/** The last line of a build begins with this after a failure. */
 export const FAILURE = 'error: '
 export const PARTS_FILE = 'parts.json'
 export const DISC_FILE = 'disc.iso'
 /**
- * These files turn a release into an installation. The initrd for a start from memory is `initrd.head`, the release's
+ * The installer's files turn a release into an installation. The initrd for a start from memory is `initrd.head`, the release's
  * `root.img`, and `initrd.tail`.
  */
 export const KIT_FILES = ['initrd.head', 'initrd.tail', 'install.zst', 'tools.tar'] as const

@@ -7,7 +7,7 @@ import { builderOf, installed } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { shortWindowLine } from '../window.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
-import { giveAddresses } from './dns.ts'
+import { updateDnsAddresses } from './dns.ts'
 import { builderLines, losesKeys, replaceKeys, settleBuilder } from './equip.ts'
 import { firewallPlan } from './firewall.ts'
 import {
@@ -21,7 +21,14 @@ import {
   withLock,
 } from './machines.ts'
 import { stepFor } from './members.ts'
-import { exposedLine, makeKeys, rekeyLines, rootless, settleRoot, unfinishedLine } from './rekey.ts'
+import {
+  exposedLine,
+  lackingRootKey,
+  makeKeys,
+  reconcileRootKey,
+  rekeyLines,
+  unfinishedLine,
+} from './rekey.ts'
 import { stock, updateServerOf } from './serve.ts'
 import { confirm, refuse, type Session, shown } from './session.ts'
 import { join } from './start.ts'
@@ -70,7 +77,7 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
   const keys = await judgeKeys(session, cluster, options)
   const { pending, ...firewall } = await firewallPlan(session, cluster, pendingOf(folder, cluster))
   const settles = !['done', 'wait'].includes(stepFor(session, cluster).kind)
-  const lacking = rootless(cluster, folder.chain).map(({ machine }) => machine.name)
+  const lacking = lackingRootKey(cluster, folder.chain).map(({ machine }) => machine.name)
   const plan = [
     ...pendingLines(pending),
     ...firewall.lines,
@@ -106,7 +113,7 @@ export async function apply(session: Session, options: ApplyOptions): Promise<vo
     print(`Note that ${unfinishedLine(folder.unfinished)}.`)
   const again =
     keys === 'rekey' ? 'the others have the new root key; run `orlop cluster apply`' : 'apply again'
-  refuse(awayLines(cluster), `${again} when it is back, or remove it`)
+  refuse(unreachableLines(cluster), `${again} when it is back, or remove it`)
 }
 
 /** @throws UserError if the keys must be replaced, and this computer cannot do that */
@@ -119,13 +126,13 @@ async function judgeKeys(
   const { settings, exposedBy } = folder
   const isAsked = losesKeys(cluster, settings) || (rotates && builderOf(settings) !== undefined)
   if (!isAsked && exposedBy === undefined) return 'keep'
-  const lack = await releases.lackOf('root')
+  const lack = await releases.missingKeysError('root')
   if (lack === undefined) return 'rotate'
   if (!isAsked) return 'wait'
   throw new UserError(lack.message, `${lack.hint}, which also does all that this command would`)
 }
 
-function awayLines(cluster: readonly Surveyed[]): string[] {
+function unreachableLines(cluster: readonly Surveyed[]): string[] {
   return cluster.flatMap(({ machine, trouble }) =>
     trouble === undefined ? [] : `${machine.name} is unreachable: ${trouble}`,
   )
@@ -135,7 +142,7 @@ function awayLines(cluster: readonly Surveyed[]): string[] {
 function signs({ folder: { settings, chain } }: Session, cluster: readonly Surveyed[]): boolean {
   const builder = answering(cluster).find(({ machine }) => machine.name === builderOf(settings))?.seen
   if (builder !== undefined && (builder.order?.root ?? 0) < chain) return true
-  return rootless(cluster, chain).some(({ machine }) => machine.name === settings.updateServer)
+  return lackingRootKey(cluster, chain).some(({ machine }) => machine.name === settings.updateServer)
 }
 
 function isRecorded({ folder, by }: Session, cluster: readonly Surveyed[]): boolean {
@@ -160,7 +167,7 @@ async function change(
   )
   needDescent(session, cluster, options.overrules, options.rekeys)
   // The command would end well, though such a machine had kept a login that the plan revokes.
-  refuse(awayLines(cluster))
+  refuse(unreachableLines(cluster))
   // The mesh's secret is replaced last, and no machine shows that this is still to come.
   if (options.rotates) await folder.setUnfinished(keys === 'rekey' ? 'rekey' : 'apply --rotate')
   // This comes before the record, which is how a command that is typed again knows who has had the keys.
@@ -178,11 +185,11 @@ async function change(
         `${pending.machine.name}: still waiting for ${units}. The change stays; check that you can log in afterwards.`,
       )
   }
-  await giveAddresses(session, cluster)
+  await updateDnsAddresses(session, cluster)
   await record(session, cluster)
-  await settleRoot(session, cluster)
-  const speaker = speakerOf(cluster)
-  if (speaker !== undefined) {
+  await reconcileRootKey(session, cluster)
+  const etcdHost = speakerOf(cluster)
+  if (etcdHost !== undefined) {
     const newcomers = answering(cluster).flatMap(({ machine, seen }) =>
       seen.secret === undefined ? machine : [],
     )
@@ -190,7 +197,7 @@ async function change(
     if (keys !== 'wait') await settleBuilder(session, cluster)
   }
   if (options.rotates) {
-    const shell = await session.reach.machine((speaker ?? answering(joined)[0]!).machine)
+    const shell = await session.reach.machine((etcdHost ?? answering(joined)[0]!).machine)
     await shown(session, "Replacing the mesh's secret", () => shell.run(ROTATE))
     await folder.setUnfinished(undefined)
   }

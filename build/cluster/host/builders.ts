@@ -1,4 +1,4 @@
-// The two places where the builder runs: this computer, and a server for a computer that cannot build.
+// The two places where a build runs: this computer, and a server for a computer that cannot build.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,13 +15,15 @@ import { linesOf, script, sh } from '../script.ts'
 import { UNPACK_PROGRAM } from '../scripts/builder.ts'
 import { packFolder, packProgram } from './pack.ts'
 import type { Shell } from './shell.ts'
-import { Stall } from './stall.ts'
 import { fetch, send } from './transfer.ts'
+import { Watchdog } from './watchdog.ts'
 
-/** `Builder` does a job, and leaves its parts in `job.out` on this computer. */
-export type Builder = (job: Job) => Promise<void>
+/** `BuildRunner` does a job, and leaves its parts in `job.out` on this computer. */
+export type BuildRunner = (job: Job) => Promise<void>
+/** @deprecated Use `BuildRunner`. */
+export type Builder = BuildRunner
 
-interface Place {
+interface BuildContext {
   /** The checkout or the package. */
   root: string
   /** The cluster's folder. */
@@ -30,7 +32,7 @@ interface Place {
   signal: AbortSignal
 }
 
-/** The builder's peak is 1.3 GiB, and its cache and outputs take 3 GB. */
+/** A build's peak is 1.3 GiB, and its cache and outputs take 3 GB. */
 export const BUILDER_NEEDS = { memoryBytes: 1800 * 2 ** 20, freeBytes: 4e9 }
 /** Below the home of the user who logs in. It is kept, so that the next build finds its cache. */
 const HOME = '.cache/orlop-builder'
@@ -54,14 +56,14 @@ export function whyNotHere(): string | undefined {
 }
 
 /** `builderHere` builds in a process of its own, whose current folder is the cluster's. */
-export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): Builder {
+export function builderHere({ folder, progress, signal }: Omit<BuildContext, 'root'>): BuildRunner {
   return async job => {
     const words = ['--disable-warning=ExperimentalWarning', programFile('builder')]
     const child = spawn(process.execPath, words, { cwd: folder, signal, stdio: ['pipe', 'ignore', 'pipe'] })
-    using stall = new Stall(STEP_MS_MAX)
-    stall.signal.addEventListener('abort', () => child.kill('SIGKILL'))
-    child.stderr.on('data', stall.putOff)
-    // A builder that does not read its job is judged by its status.
+    using watchdog = new Watchdog(STEP_MS_MAX)
+    watchdog.signal.addEventListener('abort', () => child.kill('SIGKILL'))
+    child.stderr.on('data', watchdog.reset)
+    // A process that does not read its job is judged by its status.
     child.stdin.on('error', () => undefined).end(JSON.stringify(job))
     let last = ''
     createInterface({ input: child.stderr }).on('line', line => {
@@ -71,7 +73,7 @@ export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): 
     })
     const [status, killer] = await once(child, 'close')
     if (status === 0) return
-    if (stall.signal.aborted) throw new UserError(`the build ${stall.describe()}`)
+    if (watchdog.signal.aborted) throw new UserError(`the build ${watchdog.describe()}`)
     if (!killer) throw job.isLookOnly ? new UserError(last) : new BuildError(last)
     const hint = killer === 'SIGKILL' ? 'the machine may lack memory' : undefined
     throw new UserError(`the build has failed: it was killed by ${killer}`, hint)
@@ -79,20 +81,20 @@ export function builderHere({ folder, progress, signal }: Omit<Place, 'root'>): 
 }
 
 /** `builderOn` sends Orlop and Linux's Node to a server, builds there without privileges, and fetches the parts. */
-export function builderOn(name: string, shell: Shell, place: Place): Builder {
+export function builderOn(name: string, shell: Shell, context: BuildContext): BuildRunner {
   return async job => {
-    const { progress } = place
+    const { progress } = context
     const work = await mkdtemp(join(tmpdir(), 'orlop-builder-'))
     try {
       const archives = {
-        ...(await packProgram(work, place, job.arch)),
-        ...(await packFolder(work, place.folder)),
+        ...(await packProgram(work, context, job.arch)),
+        ...(await packFolder(work, context.folder)),
       }
-      const cargo = Object.entries(archives).map(([file, { path }]) => ({
+      const transfers = Object.entries(archives).map(([file, { path }]) => ({
         there: `${HOME}/${file}`,
         here: [path],
       }))
-      await send(shell, cargo, `${name}: sending the builder`, progress, UNPRIVILEGED)
+      await send(shell, transfers, `${name}: sending the builder`, progress, UNPRIVILEGED)
     } finally {
       await rm(work, { recursive: true, force: true })
     }

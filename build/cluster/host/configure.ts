@@ -17,7 +17,7 @@ import { answering, type Seen, type Surveyed } from '../survey.ts'
 import { userDataOf } from '../user-data.ts'
 import { type Folder, LOGINS_FILE } from './folder.ts'
 import { buildMistakes } from './recipes.ts'
-import { type Look, type Session, shown, until } from './session.ts'
+import { type PollResult, type Session, shown, until } from './session.ts'
 import { Unreachable } from './shell.ts'
 
 /** `Pending` is a machine that differs from the folder. */
@@ -146,7 +146,7 @@ export async function configure(
         `${name} lets you in no more (${why})`,
         `it undoes the change within ${UNDO_S / 60} minutes${restart}`,
       )
-    const attempt = async (script: Script): Promise<Look<string>> => {
+    const attempt = async (script: Script): Promise<PollResult<string>> => {
       try {
         return { value: await fresh.run(script) }
       } catch (error) {

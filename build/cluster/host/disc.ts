@@ -14,34 +14,34 @@ import { buildMistakes } from './recipes.ts'
 import { refuse, type Session } from './session.ts'
 import { needServer } from './update.ts'
 
-type DiscWish = Parameters<typeof makeDisc>[1]
+type DiscOptions = Parameters<typeof makeDisc>[1]
 
 /** `discLines` says what `makeDisc` would do, and changes nothing. @throws UserError if it could not */
-export async function discLines({ folder }: Session, wish: DiscWish): Promise<string[]> {
+export async function discLines({ folder }: Session, options: DiscOptions): Promise<string[]> {
   if (whyNotHere() !== undefined) throw new UserError(`a disc is built on Linux only, and ${whyNotHere()}`)
-  const settings = settingsFor(folder, wish)
+  const settings = settingsFor(folder, options)
   refuse(await buildMistakes(folder, settings))
-  const disc = `This builds a disc of the cluster's release in ${wish.out}. No machine changes.`
+  const disc = `This builds a disc of the cluster's release in ${options.out}. No machine changes.`
   if (installed(settings).length > 0) return [disc]
   return [`This writes ${folder.shown('')}, and signs a release of the variant ${settings.variant}.`, disc]
 }
 
 /** `settingsFor` returns the settings that the disc is built from. Only a cluster without machines can choose them. */
-function settingsFor({ settings, isNew }: Session['folder'], wish: DiscWish): Settings {
+function settingsFor({ settings, isNew }: Session['folder'], options: DiscOptions): Settings {
   const own = settings.architecture ?? DEFAULT_ARCH
-  const { arch = own } = wish
+  const { arch = own } = options
   if (installed(settings).length > 0) {
     if (arch !== own) throw new UserError(`--arch is for a new cluster, and this one is ${own}`)
     return settings
   }
-  const variant = wish.variant ?? (isNew && ARCHITECTURES[arch].hasBios ? 'metal' : settings.variant)
+  const variant = options.variant ?? (isNew && ARCHITECTURES[arch].hasBios ? 'metal' : settings.variant)
   return { ...settings, architecture: arch === DEFAULT_ARCH ? undefined : arch, variant }
 }
 
 /** `makeDisc` writes the cluster's release as a disc on which these keys may log in. It returns the file's path. */
 export async function makeDisc(
   session: Session,
-  wish: {
+  options: {
     logins: readonly Login[]
     out: string
     isQuick: boolean
@@ -50,16 +50,16 @@ export async function makeDisc(
     arch?: Arch | undefined
   },
 ): Promise<string> {
-  const { logins, out, isQuick, isLocked } = wish
+  const { logins, out, isQuick, isLocked } = options
   const { folder, releases } = session
-  for (const line of await discLines(session, wish)) session.progress.note(line)
-  const builder = builderFor(session, [])
+  for (const line of await discLines(session, options)) session.progress.note(line)
+  const runner = builderFor(session, [])
   await mkdir(out, { recursive: true })
   let version: string
   if (installed(folder.settings).length === 0) {
-    await folder.setSettings(settingsFor(folder, wish))
+    await folder.setSettings(settingsFor(folder, options))
     if (folder.logins.length === 0) await folder.setLogins(logins)
-    version = await releases.make(builder, { isQuick, packages: { isLocked } })
+    version = await releases.make(runner, { isQuick, packages: { isLocked } })
     await releases.offer()
   } else {
     const cluster = await firstSurvey(session)
@@ -68,6 +68,6 @@ export async function makeDisc(
     await pull(session, needServer(session, cluster), version)
   }
   const path = join(out, `orlop-${folder.settings.id}-${version}.iso`)
-  await releases.makeDisc(builder, { version, isQuick, discKeys: logins.map(({ key }) => key) }, path)
+  await releases.makeDisc(runner, { version, isQuick, discKeys: logins.map(({ key }) => key) }, path)
   return path
 }

@@ -12,7 +12,7 @@ import { APPS, addressesScript } from '../scripts/members.ts'
 import { installed, type Settings } from '../settings.ts'
 import { type Surveyed, speakerOf } from '../survey.ts'
 import { firstToAnswer } from './reach.ts'
-import { type Look, type Session, shown, until } from './session.ts'
+import { type PollResult, type Session, shown, until } from './session.ts'
 
 /** The order of a wildcard may take twelve minutes. */
 const CERTIFICATES_MS_MAX = 15 * 60_000
@@ -32,15 +32,15 @@ export async function whyNoDns(word: string, hosts: readonly string[], isDryRun:
   }
 }
 
-/** `giveAddresses` tells DNS the machines' addresses. Call it before `record`, after which a command counts as done. */
-export async function giveAddresses(
+/** `updateDnsAddresses` tells DNS the machines' addresses. Call it before `record`, after which a command counts as done. */
+export async function updateDnsAddresses(
   { reach, folder, progress }: Session,
   cluster: readonly Surveyed[],
   settings: Settings = folder.settings,
 ): Promise<void> {
-  const speaker = speakerOf(cluster)
-  if (speaker === undefined) return
-  const why = printable(await (await reach.machine(speaker.machine)).run(addressesScript(settings))).trim()
+  const etcdHost = speakerOf(cluster)
+  if (etcdHost === undefined) return
+  const why = printable(await (await reach.machine(etcdHost.machine)).run(addressesScript(settings))).trim()
   if (why !== '')
     progress.note(
       `DNS may lack a change of the addresses: ${why}. Check \`orlop dns\`, and correct it by --address`,
@@ -51,7 +51,7 @@ export async function giveAddresses(
 export async function awaitHosts(session: Session, hosts: readonly string[]): Promise<Map<string, string>> {
   const shell = await session.reach.machine(await firstToAnswer(session, installed(session.folder.settings)))
   const lines = new Map<string, string>()
-  const look = async (): Promise<Look<undefined>> => {
+  const poll = async (): Promise<PollResult<undefined>> => {
     const listing = jsonOf<AppsBody>(await shell.run(APPS)) ?? {}
     const states = hosts.map(host => [host, hostState(listing, host)] as const)
     lines.clear()
@@ -62,7 +62,7 @@ export async function awaitHosts(session: Session, hosts: readonly string[]): Pr
   // The cluster goes on by itself, so the end of the wait is no failure of the command.
   const late = new Error('late')
   await shown(session, 'Waiting for DNS and certificates', () =>
-    until(session, CERTIFICATES_MS_MAX, look, () => late).catch(error =>
+    until(session, CERTIFICATES_MS_MAX, poll, () => late).catch(error =>
       error === late ? undefined : Promise.reject(error),
     ),
   )

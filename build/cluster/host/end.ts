@@ -10,7 +10,7 @@ import { homeLine, listApps, offsiteLine, whyHome } from './homes.ts'
 import type { Found } from './look.ts'
 import { NOT_OURS, needDescent, survey } from './machines.ts'
 import { pull } from './mirror.ts'
-import { confirm, type Look, refuse, type Session, shown, until } from './session.ts'
+import { confirm, type PollResult, refuse, type Session, shown, until } from './session.ts'
 import { Unreachable } from './shell.ts'
 import { ifUnreachable } from './ssh.ts'
 
@@ -81,7 +81,7 @@ async function whyNoEnd(
   return whyHome(await listing(session, machine, options), machine, undefined)
 }
 
-/** A trial that is started over may never have come as far as to run apps. */
+/** A first attempt that is started over may never have come as far as to run apps. */
 function listing(session: Session, machine: Machine, options: EndOptions): ReturnType<typeof listApps> {
   return listApps(session, machine, options).catch((error: unknown) => {
     if (!(error instanceof UserError) || error instanceof Unreachable) throw error
@@ -93,9 +93,9 @@ function listing(session: Session, machine: Machine, options: EndOptions): Retur
 async function reset(session: Session, machine: Machine, options: EndOptions): Promise<void> {
   const { folder, reach } = session
   const { name } = machine
-  const look = async () => ((await survey(session, [machine])) as [Surveyed])[0]
+  const probe = async () => ((await survey(session, [machine])) as [Surveyed])[0]
   // The question and the copy may have taken long. What has changed meanwhile was not in the plan.
-  const now = await look()
+  const now = await probe()
   needDescent(session, [now])
   if (now.seen === undefined) refuse([`${name} answers no more; type the command again to see that plan`])
   refuse(await whyNoEnd(session, now, options))
@@ -103,8 +103,8 @@ async function reset(session: Session, machine: Machine, options: EndOptions): P
   await shown(session, `${name}: resetting`, async () => {
     await shell.run(resetScript(loginUserData(name, folder.logins))).catch(ifUnreachable(''))
     await shell.hangUp()
-    const isReset = async (): Promise<Look<undefined>> => {
-      const { trouble } = await look()
+    const isReset = async (): Promise<PollResult<undefined>> => {
+      const { trouble } = await probe()
       return trouble === NOT_OURS ? { value: undefined } : { why: trouble ?? 'it still has its data' }
     }
     const late = (why: string) =>
@@ -128,7 +128,7 @@ export async function whyNoStart(
   // The builder would ask for the keys only when the servers are installed.
   const lack =
     folder.settings.builder === 'cluster'
-      ? describeFailure(await releases.lackOf('release', 'channel'))
+      ? describeFailure(await releases.missingKeysError('release', 'channel'))
       : undefined
   const trusted = await folder.trusted()
   const reasons = lack === undefined ? [] : [lack]

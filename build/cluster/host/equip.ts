@@ -39,7 +39,7 @@ export interface EquipWish {
   isFirst?: boolean
 }
 
-const EQUIP_MS_MAX = 1_800_000
+const SETUP_MS_MAX = 1_800_000
 
 /** `losesKeys` tells whether a machine that has had the signing keys is no longer to have them. */
 export function losesKeys(cluster: readonly Surveyed[], settings: Settings): boolean {
@@ -95,22 +95,22 @@ export async function orlopLine(session: Session, cluster: readonly Surveyed[]):
   return `${name ?? 'This computer'} builds with Orlop ${describeOrlop(own)}.`
 }
 
-/** `settleBuilder` does nothing that is done already. It needs the private keys only for a builder that lacks them. */
+/** `settleBuilder` reconciles the builder with the folder. It needs the private keys only for one that lacks them. */
 export async function settleBuilder(
   session: Session,
   cluster: readonly Surveyed[],
-  wish: EquipWish = {},
+  options: EquipWish = {},
 ): Promise<void> {
   const wanted = builderOf(session.folder.settings)
-  let isEquipped = false
+  let isSetUp = false
   for (const { machine, seen } of answering(cluster)) {
     const shell = await session.reach.machine(machine)
-    if (machine.name === wanted) isEquipped = await equip(session, cluster, { machine, seen }, wish)
+    if (machine.name === wanted) isSetUp = await setUpBuilder(session, cluster, { machine, seen }, options)
     else if (seen.order !== undefined)
       await shown(session, `${machine.name}: removing the builder`, () => shell.run(DISMISS))
   }
   // A new cluster has no record yet.
-  if (isEquipped && !wish.isFirst) await recordOrlop(session, cluster)
+  if (isSetUp && !options.isFirst) await recordOrlop(session, cluster)
 }
 
 /** `whyNoNewBuilder` is `whyTooOld` if these settings need a new builder, since that gets this computer's Orlop. */
@@ -148,47 +148,47 @@ export async function replaceKeys(
   session.progress.note(`The signing keys are replaced. Back ${releases.keys} up again.`)
   if (holders.some(({ machine }) => machine === server)) await push(session, server!)
   await folder.setExposedBy(undefined)
-  const speaker = speakerOf(cluster)
-  if (builderOf(settings) === undefined && speaker !== undefined)
-    await (await reach.machine(speaker.machine)).run(FORGET_REPORT)
+  const etcdHost = speakerOf(cluster)
+  if (builderOf(settings) === undefined && etcdHost !== undefined)
+    await (await reach.machine(etcdHost.machine)).run(FORGET_REPORT)
 }
 
-/** `equip` returns whether the builder has changed. */
-async function equip(
+/** `setUpBuilder` returns whether the builder has changed. */
+async function setUpBuilder(
   session: Session,
   cluster: readonly Surveyed[],
   { machine, seen: { order: old } }: { machine: Machine; seen: Seen },
-  wish: EquipWish,
+  options: EquipWish,
 ): Promise<boolean> {
   const { progress, releases } = session
   await using work = await mkdtempDisposable(join(tmpdir(), 'orlop-builder-'))
   const { fields, differs, archives } = await compare(session, machine, old, work.path)
-  if (!differs && wish.run === undefined) return false
+  if (!differs && options.run === undefined) return false
   const keys = old?.root === fields.root ? undefined : await releases.plainKeys()
-  const { orlop, program } = await chooseOrlop(session, cluster, old, wish, work.path)
+  const { orlop, program } = await chooseOrlop(session, cluster, old, options, work.path)
   const order: Order = {
     ...fields,
-    isQuick: wish.isQuick ?? old?.isQuick ?? false,
+    isQuick: options.isQuick ?? old?.isQuick ?? false,
     orlop,
     stamp: randomBytes(8).toString('hex'),
-    ...(wish.run?.skipsRehearsal && { skipsRehearsal: true }),
-    retry: wish.run === undefined ? 'none' : wish.run.retriesAll ? 'all' : 'tested',
+    ...(options.run?.skipsRehearsal && { skipsRehearsal: true }),
+    retry: options.run === undefined ? 'none' : options.run.retriesAll ? 'all' : 'tested',
   }
   const shell = await session.reach.machine(machine)
-  const cargo = Object.entries({ ...program, ...archives }).map(([name, { path }]) => ({
+  const transfers = Object.entries({ ...program, ...archives }).map(([name, { path }]) => ({
     there: `${INCOMING}/${name}`,
     here: [path],
   }))
-  await send(shell, cargo, `${machine.name}: sending the builder`, progress)
+  await send(shell, transfers, `${machine.name}: sending the builder`, progress)
   await shown(session, `${machine.name}: setting up the builder`, async () => {
-    await shell.run(reportScript(firstReport(order, Date.now(), wish.isFirst)))
+    await shell.run(reportScript(firstReport(order, Date.now(), options.isFirst)))
     const brings = { program: program !== undefined, keys: keys !== undefined }
     await shell.run(equipScript(order, brings), {
       ...(keys && { input: archiveOf(keys) }),
-      timeoutMs: EQUIP_MS_MAX,
+      timeoutMs: SETUP_MS_MAX,
     })
     // A builder that replaces another has fixes to catch up with.
-    if (old === undefined && !wish.isFirst && wish.run === undefined) await shell.run(START)
+    if (old === undefined && !options.isFirst && options.run === undefined) await shell.run(START)
   })
   return true
 }

@@ -19,7 +19,7 @@ import type { Pending } from './configure.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
 import { type Session, shown } from './session.ts'
 
-export interface FirewallWish {
+export interface FirewallOptions {
   /** By `--firewall` or `--no-firewall`. */
   isOn?: boolean | undefined
   /** The entries of `--open`, as `openingText` writes them. */
@@ -41,11 +41,11 @@ const TURNING_OFF =
   'WITHOUT THE FIREWALL, every port that a program opens or an app publishes is public, and ordinary accounts reach etcd.'
 
 /** `whyNoChoice` refuses flags that would change a cluster which runs, since that takes the plan of `apply`. */
-export function whyNoChoice({ folder }: Session, wish: FirewallWish | undefined): string[] {
-  if (wish === undefined || folder.history.length === 0) return []
+export function whyNoChoice({ folder }: Session, options: FirewallOptions | undefined): string[] {
+  if (options === undefined || folder.history.length === 0) return []
   const { closed, open } = policyOf(folder.settings)
   const known = open.map(openingText)
-  const isSame = (wish.isOn ?? closed) === closed && wish.open.every(entry => known.includes(entry))
+  const isSame = (options.isOn ?? closed) === closed && options.open.every(entry => known.includes(entry))
   return isSame
     ? []
     : [
@@ -61,7 +61,7 @@ export function whyNoChoice({ folder }: Session, wish: FirewallWish | undefined)
  */
 export async function chooseFirewall(
   session: Session,
-  wish: FirewallWish | undefined,
+  options: FirewallOptions | undefined,
   { mayAsk, isDryRun }: { mayAsk: boolean; isDryRun: boolean },
 ): Promise<{ settings: FirewallSettings; lines: string[] }> {
   const { folder } = session
@@ -69,17 +69,17 @@ export async function chooseFirewall(
     settings.firewall
       ? `Firewall: on. Open are ${openWords(policyOf(settings).open.map(openingText))}.`
       : 'Firewall: off. Every port that an app publishes is PUBLIC.'
-  if (wish === undefined || folder.history.length > 0)
+  if (options === undefined || folder.history.length > 0)
     return { settings: {}, lines: [describe(folder.settings)] }
   // A dry run asks nothing, and shows the plan for the default.
   const isOn =
-    wish.isOn ?? folder.settings.firewall ?? (mayAsk ? isDryRun || (await ask(session)) : undefined)
+    options.isOn ?? folder.settings.firewall ?? (mayAsk ? isDryRun || (await ask(session)) : undefined)
   if (isOn === undefined) {
     session.progress.note('warning: the cluster gets no firewall; choose with --firewall or --no-firewall')
     return { settings: {}, lines: [describe({})] }
   }
   if (!isOn) return { settings: { firewall: false }, lines: [describe({})] }
-  const { settings, lines } = withPorts(folder.settings, wish.open, await wish.appPorts())
+  const { settings, lines } = withPorts(folder.settings, options.open, await options.appPorts())
   return { settings, lines: [describe(settings), ...lines] }
 }
 
@@ -91,8 +91,8 @@ async function ask({ asker }: Session): Promise<boolean> {
   throw new UserError('nothing was changed', 'answer y or n, or add --firewall or --no-firewall')
 }
 
-/** `listen` asks the machines that have joined for their ports. */
-async function listen(session: Session, cluster: readonly Surveyed[]): Promise<Map<string, Listening>> {
+/** `listPorts` asks the machines that have joined for their ports. */
+async function listPorts(session: Session, cluster: readonly Surveyed[]): Promise<Map<string, Listening>> {
   const joined = answering(cluster).filter(({ seen }) => seen.secret !== undefined)
   const found = new Map<string, Listening>()
   const one = async ({ machine }: (typeof joined)[number]) =>
@@ -115,7 +115,7 @@ export async function firewallPlan(
   const policy = policyOf(session.folder.settings)
   const changing = pending.filter(({ seen }) => seen.secret && policyLines(seen.policy, policy).length > 0)
   if (!policy.closed && changing.length === 0) return { pending, lines: [], notes: [] }
-  const found = await listen(session, cluster)
+  const found = await listPorts(session, cluster)
   const listed = pending.map(one => {
     const listening = found.get(one.machine.name)
     if (listening === undefined || !changing.includes(one)) return one

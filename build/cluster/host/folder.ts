@@ -107,7 +107,7 @@ export class Folder {
     return join(this.path, HOSTS_FILE)
   }
 
-  /** The folder with the cluster's root documents, as an image's builder takes it. */
+  /** The folder with the cluster's root documents, as a build takes it. */
   get keys(): string {
     return join(this.path, 'keys')
   }

@@ -10,23 +10,23 @@ import { planLines } from '../plan-lines.ts'
 import { publicAddress } from '../settings.ts'
 import { answering, lastRecord, type Surveyed, speakerOf } from '../survey.ts'
 import { commonVersion } from '../versions.ts'
-import { BUILDER_NEEDS, type Builder, builderHere, builderOn, whyNotHere } from './builders.ts'
-import { giveAddresses } from './dns.ts'
+import { BUILDER_NEEDS, type BuildRunner, builderHere, builderOn, whyNotHere } from './builders.ts'
+import { updateDnsAddresses } from './dns.ts'
 import { whyNoStart } from './end.ts'
 import { settleBuilder } from './equip.ts'
-import { chooseFirewall, type FirewallWish, firewallPlan, whyNoChoice } from './firewall.ts'
+import { chooseFirewall, type FirewallOptions, firewallPlan, whyNoChoice } from './firewall.ts'
 import type { Found } from './look.ts'
 import { needDescent, record, survey, withLock } from './machines.ts'
 import { stepFor } from './members.ts'
 import { listServed, pull } from './mirror.ts'
 import { recordOrlop } from './orlop.ts'
-import { type Prepared, prepare, type Wishes } from './prepare.ts'
+import { type Prepared, type PrepareOptions, prepare } from './prepare.ts'
 import { updateServerOf } from './serve.ts'
 import { confirm, confirmAtTerminal, type Session } from './session.ts'
 import { found, join } from './start.ts'
 import { takeOver } from './takeover.ts'
 
-export interface GrowOptions extends Wishes {
+export interface GrowOptions extends PrepareOptions {
   /** The words of `--erase`, which stand for the question. */
   erase: readonly string[]
   isDryRun: boolean
@@ -41,13 +41,13 @@ export interface GrowOptions extends Wishes {
   /** Skips the question of a plan that erases nothing. */
   isSure?: boolean
   /** Absent: the firewall is as the folder says. */
-  firewall?: FirewallWish | undefined
+  firewall?: FirewallOptions | undefined
 }
 
 /** `grow` makes the servers machines of the cluster, which it starts if it is new. @throws UserError */
 export async function grow(session: Session, options: GrowOptions): Promise<void> {
   const { folder, print } = session
-  const looked = await prepare(session, options, async (servers, cluster) => [
+  const planned = await prepare(session, options, async (servers, cluster) => [
     ...whyNoRelease(session, servers, cluster),
     ...(await whyLostRelease(session, servers, cluster)),
     ...(await whyNoStart(session, servers, cluster)),
@@ -57,7 +57,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
   // Scripts with --yes or --erase may run at a terminal, and must meet no new question.
   const mayAsk = session.asker !== undefined && !options.isSure && options.erase.length === 0
   const firewall = await chooseFirewall(session, options.firewall, { mayAsk, isDryRun: options.isDryRun })
-  const prepared = { ...looked, settings: { ...looked.settings, ...firewall.settings } }
+  const prepared = { ...planned, settings: { ...planned.settings, ...firewall.settings } }
   const { targets, settings, logins, cluster } = prepared
   const { sequel = [] } = options
   const isDone = isFinished(session, prepared)
@@ -71,7 +71,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
   if (isDone) return
 
   const install = async (): Promise<void> => {
-    await remember(session, prepared)
+    await writeFolder(session, prepared)
     const version = await findRelease(session, prepared, options)
     const members = answering(cluster).flatMap(({ machine, seen }) =>
       seen.secret === undefined ? [] : machine,
@@ -85,7 +85,7 @@ export async function grow(session: Session, options: GrowOptions): Promise<void
     // The builder of a cluster that has one is left to `apply` and `update`.
     if (lastRecord(joined) === undefined)
       await settleBuilder(session, joined, { isQuick: options.isQuick, isFirst: true })
-    await giveAddresses(session, joined)
+    await updateDnsAddresses(session, joined)
     await record(session, joined)
     await recordOrlop(session, joined, cluster.length === 0)
   }
@@ -133,8 +133,8 @@ async function ask(
   await confirm(session, `erase ${counted(erased.length, 'server')}`, `to erase these disks, add ${flags}`)
 }
 
-/** `remember` writes the folder. A command that is typed again finds the servers by it. */
-async function remember({ folder }: Session, { targets, settings, logins }: Prepared): Promise<void> {
+/** A command that is typed again finds the servers by what `writeFolder` has written. */
+async function writeFolder({ folder }: Session, { targets, settings, logins }: Prepared): Promise<void> {
   await folder.setSettings(settings)
   if (folder.logins.length === 0) await folder.setLogins(logins)
   for (const { machine, stage, facts, network, isOwnNetwork } of targets) {
@@ -184,7 +184,7 @@ type Candidate = Pick<Found, 'name' | 'shell'> & {
   facts: Pick<Found['facts'], 'memoryBytes' | 'freeBytes' | 'lacks'>
 }
 
-function bestBuilder(servers: readonly Candidate[]): Candidate | undefined {
+function bestBuildHost(servers: readonly Candidate[]): Candidate | undefined {
   return servers
     .filter(
       ({ facts }) =>
@@ -195,19 +195,19 @@ function bestBuilder(servers: readonly Candidate[]): Candidate | undefined {
     .sort((a, b) => b.facts.memoryBytes - a.facts.memoryBytes)[0]
 }
 
-function noBuilder(): string {
+function whyNoBuildHost(): string {
   return `this computer cannot build (${whyNotHere()}), and no server has 2 GiB of memory, ${gigabytes(BUILDER_NEEDS.freeBytes)} of free disk, and ${BUILD_TOOLS.join(' and ')} to do it`
 }
 
-/** `builderFor` returns this computer's builder if it has one, else that of the server with most memory. */
+/** `builderFor` returns a runner that builds on this computer if it can, else on the server with most memory. */
 export function builderFor(
   { root, folder, progress, signal }: Session,
   servers: readonly Candidate[],
-): Builder {
+): BuildRunner {
   const place = { root, folder: folder.path, progress, signal }
   if (whyNotHere() === undefined) return builderHere(place)
-  const server = bestBuilder(servers)
-  if (server === undefined) throw new UserError(noBuilder())
+  const server = bestBuildHost(servers)
+  if (server === undefined) throw new UserError(whyNoBuildHost())
   return builderOn(server.name, server.shell, place)
 }
 
@@ -223,7 +223,9 @@ function whyNoRelease(
     ]
   const builds =
     cluster.length === 0 && servers.length > 0 && servers.every(({ facts }) => facts.orlop === undefined)
-  return builds && whyNotHere() !== undefined && bestBuilder(servers) === undefined ? [noBuilder()] : []
+  return builds && whyNotHere() !== undefined && bestBuildHost(servers) === undefined
+    ? [whyNoBuildHost()]
+    : []
 }
 
 /** `whyLostRelease` refuses to erase a server for a release that has died with its builder, or is deleted. */

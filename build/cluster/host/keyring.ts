@@ -11,8 +11,8 @@ import { FOLDERS, KEY_ENDING, Keyring, readRoots } from '../../release/host/keyr
 import type { Passphrases } from '../../release/host/passphrase.ts'
 import { nextChain } from '../trust.ts'
 
-/** `Places` are the folders with root documents: the cluster's, that of the private keys, and that of the releases. */
-interface Places {
+/** `KeyFolders` are the folders with root documents: the cluster's, that of the private keys, and that of the releases. */
+interface KeyFolders {
   shared: string
   own: string
   releases: string
@@ -20,9 +20,9 @@ interface Places {
 
 export const ROOT_DAYS = 3650
 
-/** `lackOf` returns the error for a computer that lacks the key of one of these roles. It opens none. */
-export async function lackOf(
-  { shared, own }: Places,
+/** `missingKeysError` returns the error for a computer that lacks the key of one of these roles. It opens none. */
+export async function missingKeysError(
+  { shared, own }: KeyFolders,
   roles: readonly RoleName[],
 ): Promise<UserError | undefined> {
   const hasAny = (await namesIn(join(own, FOLDERS.private))).some(name => name.endsWith(KEY_ENDING))
@@ -39,13 +39,13 @@ export async function lackOf(
 
 /** `openRoles` returns the keyring when the keys of these roles have been opened once. @throws UserError */
 export async function openRoles(
-  places: Places,
+  folders: KeyFolders,
   roles: readonly RoleName[],
   passphrases: Passphrases,
 ): Promise<Keyring> {
-  const lack = await lackOf(places, roles)
+  const lack = await missingKeysError(folders, roles)
   if (lack !== undefined) throw lack
-  const keyring = (await Keyring.read(places.shared, [places.own]))!
+  const keyring = (await Keyring.read(folders.shared, [folders.own]))!
   try {
     for (const role of roles) await keyring.signers(keyring.root.roles[role], `a ${role}`, passphrases)
   } catch (cause) {
@@ -58,7 +58,7 @@ export async function openRoles(
 
 /** `revokedReleases` returns the versions of the releases here that no valid key has signed. */
 export async function revokedReleases(
-  { shared, releases }: Places,
+  { shared, releases }: KeyFolders,
   arch: Arch | undefined,
 ): Promise<string[]> {
   const keyring = await Keyring.read(shared)
@@ -70,7 +70,7 @@ export async function revokedReleases(
 
 /** `makeRootKey` begins a new chain above these versions and all that are here. Former keys and roots stay. */
 export async function makeRootKey(
-  { shared, own, releases }: Places,
+  { shared, own, releases }: KeyFolders,
   versions: readonly number[],
   passphrases: Passphrases,
 ): Promise<void> {
@@ -84,7 +84,7 @@ export async function makeRootKey(
  * `adoptFormerRoots` copies the roots that came with the update server's releases into the cluster's folder. A computer
  * that is lost may have replaced keys, and never pushed that. No root of the present chain or a later one is taken.
  */
-export async function adoptFormerRoots({ shared, releases }: Places): Promise<void> {
+export async function adoptFormerRoots({ shared, releases }: KeyFolders): Promise<void> {
   const first = (await Keyring.read(shared))?.text.first ?? 1
   const roots = await readRoots(join(releases, FOLDERS.root))
   await publishRoots(shared, { roots: roots.filter(({ root }) => root.version < first) })

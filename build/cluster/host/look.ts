@@ -6,7 +6,7 @@ import { type Facts, LOOK, readFacts } from '../facts.ts'
 import { WAY_AROUND } from '../refusals.ts'
 import type { Machine } from '../settings.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
-import { type Look, type Session, shown, until } from './session.ts'
+import { type PollResult, type Session, shown, until } from './session.ts'
 import { type Shell, Unreachable } from './shell.ts'
 import { type Asker, ifUnreachable } from './ssh.ts'
 
@@ -25,7 +25,7 @@ export const RESTART_MS_MAX = 1_200_000
 /** Each login as the old system's user may fail, and sshd and fail2ban count those. */
 const OLD_LOGIN_PAUSE_MS = 60_000
 
-/** `lookAtAll` returns the facts of the servers that let the user in, and a line for each other one. */
+/** `lookAtAll` probes the servers. It returns the facts of those that let the user in, and a line for each other one. */
 export async function lookAtAll(
   session: Session,
   named: readonly { name: string; ssh: string }[],
@@ -33,7 +33,7 @@ export async function lookAtAll(
 ): Promise<{ found: Found[]; refusals: string[] }> {
   const results = new Map<string, Found | Unreachable>()
   const attempt = async (server: { name: string; ssh: string }, asker?: Asker): Promise<void> => {
-    const result = await lookAt(session, server, restartMs, asker).catch((error: unknown) => {
+    const result = await probeServer(session, server, restartMs, asker).catch((error: unknown) => {
       if (error instanceof Unreachable) return error
       throw error
     })
@@ -63,7 +63,7 @@ export async function lookAtAll(
   }
 }
 
-async function lookAt(
+async function probeServer(
   session: Session,
   { name, ssh }: { name: string; ssh: string },
   restartMs: number,
@@ -72,7 +72,7 @@ async function lookAt(
   const { folder, reach } = session
   const known = folder.hasHostKey(name) ? folder.settings.machines.find(one => one.name === name) : undefined
   let isTold = false
-  const look = async (): Promise<Look<Found>> => {
+  const poll = async (): Promise<PollResult<Found>> => {
     const own = known && (await factsOf(session, known))
     const isOrlop = own !== undefined && !(own instanceof Unreachable) && own.facts.orlop !== undefined
     const result = isOrlop ? own : await asUser()
@@ -98,10 +98,10 @@ async function lookAt(
       throw error
     }
   }
-  return await until(session, restartMs, look, why => new Unreachable(name, why))
+  return await until(session, restartMs, poll, why => new Unreachable(name, why))
 }
 
-/** `factsOf` looks at a server as Orlop's user, with the host key of the folder. */
+/** `factsOf` probes a server as Orlop's user, with the host key of the folder. */
 async function factsOf(
   { reach }: Session,
   machine: Machine,
@@ -123,7 +123,7 @@ export async function untilOrlop(
   wanted: { before: Facts; isOnDisk: boolean; limitMs: number; advice: string },
 ): Promise<Facts> {
   let nextLoginAt = performance.now() + OLD_LOGIN_PAUSE_MS
-  const look = async (): Promise<Look<Facts>> => {
+  const poll = async (): Promise<PollResult<Facts>> => {
     const result = await factsOf(session, machine)
     const isStranger = result instanceof Unreachable ? result.isRefused : result.facts.orlop === undefined
     if (isStranger && !wanted.isOnDisk && performance.now() >= nextLoginAt) {
@@ -141,7 +141,7 @@ export async function untilOrlop(
   const where = wanted.isOnDisk ? 'from its disk' : 'from memory'
   const late = (why: string) =>
     new UserError(`${machine.name} has not come up ${where} (${why})`, wanted.advice)
-  return await until(session, wanted.limitMs, look, late)
+  return await until(session, wanted.limitMs, poll, late)
 }
 
 /** `needNoOldSystem` ends the wait for Orlop in memory if the server has started its old system instead. */

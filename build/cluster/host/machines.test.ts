@@ -60,8 +60,8 @@ t.test('the work begins only when the lock is held, and fails when that is lost'
 t.test(
   "only holders that are gone are unlocked: never a colleague's command, or a machine that restarts",
   async t => {
-    const held = async wish => {
-      const { script, result } = await lockOf(async () => 'done', wish)
+    const held = async options => {
+      const { script, result } = await lockOf(async () => 'done', options)
       script.say('locked\n')
       t.strictSame([await result, script.isOwn, script.timeoutMs], ['done', true, Infinity])
       return [script.name, ...script.broken]
@@ -95,11 +95,11 @@ t.test('a wait goes on while there is progress, and going round in circles is no
   const wait = stateAt => {
     const isNew = watchProgress()
     let count = 0
-    const look = async () => {
+    const poll = async () => {
       now += 1000
-      return ++count === 20 ? { value: 'done' } : { why: `look ${count}`, isWorking: isNew(stateAt(count)) }
+      return ++count === 20 ? { value: 'done' } : { why: `poll ${count}`, isWorking: isNew(stateAt(count)) }
     }
-    return until({ pauseMs: 0 }, 3000, look, why => new Error(why)).catch(error => error.message)
+    return until({ pauseMs: 0 }, 3000, poll, why => new Error(why)).catch(error => error.message)
   }
-  t.strictSame([await wait(String), await wait(count => String(count % 2))], ['done', 'look 6'])
+  t.strictSame([await wait(String), await wait(count => String(count % 2))], ['done', 'poll 6'])
 })

@@ -5,7 +5,7 @@ import { DATA_SIZE, membershipScript, settingsScript } from '../scripts/members.
 import { installed, type Machine } from '../settings.ts'
 import { nodesOf, type Surveyed, speakerOf } from '../survey.ts'
 import { survey } from './machines.ts'
-import { type Look, type Session, until, watchProgress } from './session.ts'
+import { type PollResult, type Session, until, watchProgress } from './session.ts'
 import { ifUnreachable } from './ssh.ts'
 
 /** A step may be refused for so long, unless a learner is copying data meanwhile. */
@@ -15,26 +15,26 @@ const STEPS_PER_MACHINE_MAX = 12
 
 /** `stepFor` returns the next change of etcd's members for a cluster as it was surveyed. */
 export function stepFor({ folder }: Session, cluster: readonly Surveyed[], leaving?: string): Step {
-  const speaker = speakerOf(cluster, leaving)
-  if (speaker === undefined) return { kind: 'wait', why: 'etcd has no majority' }
+  const etcdHost = speakerOf(cluster, leaving)
+  if (etcdHost === undefined) return { kind: 'wait', why: 'etcd has no majority' }
   return nextStep({
-    members: speaker.seen.members,
+    members: etcdHost.seen.members,
     nodes: nodesOf(cluster),
     leaving,
     token: folder.settings.id,
   })
 }
 
-/** `settleMembers` changes etcd, a step at a time, until it has the right members. It returns the last survey. */
+/** `settleMembers` reconciles etcd's members with the folder, a step at a time. It returns the last survey. */
 export async function settleMembers(session: Session, leaving?: string): Promise<Surveyed[]> {
   const machines = installed(session.folder.settings)
   let cluster: Surveyed[] = []
   let asked = machines
-  const attempt = async (): Promise<Look<Step>> => {
+  const attempt = async (): Promise<PollResult<Step>> => {
     const fresh = await survey(session, asked)
     cluster = machines.map(machine => [...fresh, ...cluster].find(one => one.machine === machine)!)
     const step = stepFor(session, cluster, leaving)
-    // Each look at a dead machine would cost half a minute, and a change of settings concerns one machine.
+    // Each survey of a dead machine would cost half a minute, and a change of settings concerns one machine.
     const isLocal = (machine: Machine) => step.kind !== 'set' || step.node.name === machine.name
     asked = cluster.flatMap(({ machine, seen }) =>
       (seen || step.kind === 'wait') && isLocal(machine) ? machine : [],

@@ -104,11 +104,11 @@ export async function push(session: Session, server: Machine, spent: readonly st
     [releaseFolder(version, releases.arch), kitFolder(version)].map(one => `${RELEASES_FOLDER}/${one}`),
   )
   await shell.run(script('making room', MAKE_FOLDER))
-  const cargo = paths.map(path => ({
+  const transfers = paths.map(path => ({
     there: `${RELEASES_FOLDER}/${path}`,
     here: [join(releases.path, path)],
   }))
-  if (cargo.length > 0) await send(shell, cargo, `${server.name}: sending releases`, progress)
+  if (transfers.length > 0) await send(shell, transfers, `${server.name}: sending releases`, progress)
   if (folders.length > 0) await shell.run(script('deleting old releases', sh`rm -rf ${folders}`))
 }
 

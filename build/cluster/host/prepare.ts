@@ -1,4 +1,4 @@
-// Look and plan, for `create` and `add`. Nothing here changes anything, on a server or on this computer.
+// Probe and plan, for `create` and `add`. Nothing here changes anything, on a server or on this computer.
 
 import { join } from 'node:path'
 import { ARCHITECTURES, archCalled, DEFAULT_ARCH } from '#lib/architecture.ts'
@@ -10,7 +10,7 @@ import { readVariant, VARIANTS } from '../../variants/host/read.ts'
 import { variantModules } from '../../variants/inputs.ts'
 import { parseKernelDrivers } from '../drivers.ts'
 import { distinct, type Login, parseLogins, without } from '../logins.ts'
-import { nameServers, readBootWishes, readDiskWishes } from '../names.ts'
+import { nameServers, readBootFlags, readDiskWishes } from '../names.ts'
 import { bestOf, canBuild, whyNoBuilder } from '../order.ts'
 import { type Planned, planServers, type Server } from '../plan.ts'
 import type { Image } from '../refusals.ts'
@@ -23,7 +23,7 @@ import { firstSurvey, NO_MAJORITY, needDescent } from './machines.ts'
 import { refuse, type Session } from './session.ts'
 import type { Target } from './takeover.ts'
 
-export interface Wishes {
+export interface PrepareOptions {
   /** `[NAME=]DESTINATION`. */
   servers: readonly string[]
   /** `NAME=DISK[,DISK]…`. */
@@ -37,6 +37,8 @@ export interface Wishes {
   /** Files with public keys. */
   keyFiles: readonly string[]
 }
+/** @deprecated Use `PrepareOptions`. */
+export type Wishes = PrepareOptions
 
 export interface Prepared {
   targets: Target[]
@@ -53,20 +55,20 @@ const SYSTEM_BYTES = 1.9e9
 /** `prepare` returns the plan. @param check adds reasons of the caller's @throws UserError with all refusals */
 export async function prepare(
   session: Session,
-  wishes: Wishes,
+  options: PrepareOptions,
   check: (found: readonly Found[], cluster: readonly Surveyed[]) => Promise<string[]>,
 ): Promise<Prepared> {
   const { folder, reach } = session
-  const named = nameServers(wishes.servers, folder.settings.machines)
-  const disks = readDiskWishes(wishes.disks, named)
-  const bootSet = readBootWishes(wishes.bootSet ?? [], named)
-  const given = await readKeyFiles(wishes.keyFiles)
-  const { found, refusals } = await lookAtAll(session, named, wishes.bootWaitMs)
+  const named = nameServers(options.servers, folder.settings.machines)
+  const disks = readDiskWishes(options.disks, named)
+  const bootSet = readBootFlags(options.bootSet ?? [], named)
+  const given = await readKeyFiles(options.keyFiles)
+  const { found, refusals } = await lookAtAll(session, named, options.bootWaitMs)
   const cluster = await firstSurvey(session)
   needDescent(session, cluster)
   if (folder.history.length > 0 && speakerOf(cluster) === undefined) refusals.push(NO_MAJORITY)
 
-  const before = chooseKind(session, wishes, { found, cluster }, refusals)
+  const before = chooseKind(session, options, { found, cluster }, refusals)
   const servers = await Promise.all(
     found.map(async ({ name, ssh, facts }): Promise<Server> => {
       const resolved = await reach.resolve(ssh)
@@ -109,7 +111,7 @@ export async function prepare(
 /** `chooseKind` returns the settings with the architecture, the variant and the builder. It adds to `refusals`. */
 function chooseKind(
   { folder }: Session,
-  wishes: Wishes,
+  options: PrepareOptions,
   { found, cluster }: { found: readonly Found[]; cluster: readonly Surveyed[] },
   refusals: string[],
 ): Settings {
@@ -120,12 +122,12 @@ function chooseKind(
     DEFAULT_ARCH
   const isMetal =
     folder.isNew && ARCHITECTURES[arch].hasBios && found.some(({ facts }) => facts.kind === 'metal')
-  const variant = wishes.variant ?? (isMetal ? 'metal' : folder.settings.variant)
+  const variant = options.variant ?? (isMetal ? 'metal' : folder.settings.variant)
   if (variant !== folder.settings.variant && (cluster.length > 0 || found.some(({ facts }) => facts.orlop)))
     refusals.push(
       `--variant is for a new cluster on servers without Orlop, and this one has ${folder.settings.variant}; leave it out, or reinstall the servers at the provider`,
     )
-  const builder = wishes.builder ?? folder.settings.builder
+  const builder = options.builder ?? folder.settings.builder
   if (builder !== folder.settings.builder && folder.history.length > 0)
     refusals.push(
       `--builder is for a new cluster; change "builder" in ${folder.shown(SETTINGS_FILE)}, and apply that`,
@@ -196,7 +198,7 @@ async function chooseLogins(
           ? ['the servers list none of your SSH keys; load one with ssh-add, or name one with --ssh-key FILE']
           : [],
     }
-  // Orlop takes no password, and the many logins after the jump cannot each ask for a passphrase.
+  // Orlop takes no password, and the many logins after kexec cannot each ask for a passphrase.
   const lacking = found.filter(
     ({ wasAsked }, at) => wasAsked && without(offered[at]!, logins).length === offered[at]!.length,
   )

@@ -22,7 +22,7 @@ import { jsonOf, script, sh } from '../script.ts'
 import { APPS, SAFEGUARDS } from '../scripts/members.ts'
 import { installed, type Machine, publicAddress, SETTINGS_FILE } from '../settings.ts'
 import { LOGINS_AT_ONCE_MAX } from './machines.ts'
-import { type Look, type Session, shown, until } from './session.ts'
+import { type PollResult, type Session, shown, until } from './session.ts'
 
 const FLEET_RUNS = script(
   'finding fleet',
@@ -35,7 +35,7 @@ const ROLLOUT_MS_MAX = Infinity
 /** RFC 6761 reserves these names, so none can point to a cluster. */
 const RESERVED = /(^|\.)(test|example(\.(com|net|org))?|invalid|localhost)$/
 
-async function handOver(
+async function runAttached(
   program: string,
   words: readonly string[],
   signal: AbortSignal,
@@ -55,7 +55,7 @@ export async function ssh(
 ): Promise<number> {
   const { options, command } = splitSshWords(words)
   const route = await reach.route(machine)
-  return await handOver('ssh', [...options, ...route.options, '--', route.host, ...command], signal)
+  return await runAttached('ssh', [...options, ...route.options, '--', route.host, ...command], signal)
 }
 
 /** `fleetctl` runs fleetctl through the first machine that answers, and returns its status. */
@@ -66,7 +66,7 @@ export async function fleetctl({ folder, signal }: Session, words: readonly stri
 /** `relayFleetctl` runs fleetctl in a process of its own. The first word chooses its cluster. */
 export async function relayFleetctl(words: readonly string[], signal: AbortSignal): Promise<number> {
   const program = ['--disable-warning=ExperimentalWarning', programFile('laptop')]
-  return await handOver(process.execPath, [...program, ...words], signal, {
+  return await runAttached(process.execPath, [...program, ...words], signal, {
     ...process.env,
     ORLOP_RELAYS: 'fleetctl',
   })
@@ -91,12 +91,12 @@ export async function firstToAnswer({ reach }: Session, machines: readonly Machi
 /** `deploy` runs `fleetctl deploy`, after any roll-out that a killed command has begun. It returns fleetctl's status. */
 export async function deploy(session: Session, words: readonly string[]): Promise<number> {
   const shell = await session.reach.machine(await firstToAnswer(session, installed(session.folder.settings)))
-  const look = async (): Promise<Look<undefined>> => {
+  const poll = async (): Promise<PollResult<undefined>> => {
     const busy = jsonOf<AppsBody>(await shell.run(APPS))?.apps?.find(({ phase }) => BUSY.includes(phase))
     return busy === undefined ? { value: undefined } : { why: printable(busy.name) }
   }
   const late = (app: string) => new UserError(`${app} is still rolling out`, `see \`orlop apps ${app}\``)
-  await shown(session, 'Waiting until no app rolls out', () => until(session, ROLLOUT_MS_MAX, look, late))
+  await shown(session, 'Waiting until no app rolls out', () => until(session, ROLLOUT_MS_MAX, poll, late))
   return await fleetctl(session, ['deploy', '--yes', ...words])
 }
 

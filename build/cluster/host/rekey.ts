@@ -10,8 +10,8 @@ import { whyOldChain } from './machines.ts'
 import { pull, push } from './mirror.ts'
 import { type Session, shown, sideBySide } from './session.ts'
 
-/** `rootless` returns the machines that answer, and have not stored the root key of this chain. */
-export function rootless(cluster: readonly Surveyed[], chain: number): ReturnType<typeof answering> {
+/** `lackingRootKey` returns the machines that answer, and have not stored the root key of this chain. */
+export function lackingRootKey(cluster: readonly Surveyed[], chain: number): ReturnType<typeof answering> {
   return answering(cluster).filter(({ seen }) => (seen.trust?.storedChain ?? 1) < chain)
 }
 
@@ -31,7 +31,7 @@ export function rekeyLines({ folder, releases }: Session, cluster: readonly Surv
   return lines.filter(line => typeof line === 'string')
 }
 
-/** `makeKeys` makes the new keys on this computer. Machines get the root key from `settleRoot`. */
+/** `makeKeys` makes the new keys on this computer. Machines get the root key from `reconcileRootKey`. */
 export async function makeKeys(session: Session, cluster: readonly Surveyed[]): Promise<void> {
   const { folder, releases, reach, progress } = session
   await releases.rekey(
@@ -43,18 +43,18 @@ export async function makeKeys(session: Session, cluster: readonly Surveyed[]): 
   // The update server's releases count, and are signed when they have been fetched. Its successor would get these.
   if (!answering(cluster).some(({ machine }) => machine.name === folder.settings.updateServer))
     await releases.resign()
-  const speaker = speakerOf(cluster)
-  if (builderOf(folder.settings) === undefined && speaker !== undefined)
-    await (await reach.machine(speaker.machine)).run(FORGET_REPORT)
+  const etcdHost = speakerOf(cluster)
+  if (builderOf(folder.settings) === undefined && etcdHost !== undefined)
+    await (await reach.machine(etcdHost.machine)).run(FORGET_REPORT)
 }
 
 /**
- * `settleRoot` gives the folder's root key to the machines that lack it. Only the update server's releases need private
+ * `reconcileRootKey` gives the folder's root key to the machines that lack it. Only the update server's releases need private
  * keys, to be signed again. That machine gets the root key last, so it shows whether this has been done.
  */
-export async function settleRoot(session: Session, cluster: readonly Surveyed[]): Promise<void> {
+export async function reconcileRootKey(session: Session, cluster: readonly Surveyed[]): Promise<void> {
   const { folder, releases, reach } = session
-  const lacking = rootless(cluster, folder.chain)
+  const lacking = lackingRootKey(cluster, folder.chain)
   if (lacking.length === 0) return
   const server = lacking.find(({ machine }) => machine.name === folder.settings.updateServer)
   if (server !== undefined) {
@@ -94,13 +94,13 @@ export async function keyTroubles(
   { folder, releases }: Session,
   cluster: readonly Surveyed[],
 ): Promise<{ problems: string[]; notes: string[] }> {
-  const lack = await releases.lackOf('root').catch((error: unknown) => {
+  const lack = await releases.missingKeysError('root').catch((error: unknown) => {
     if (describeFailure(error) === undefined) throw error
     return new UserError(`the keys cannot be read: ${describeFailure(error)}`)
   })
   return {
     problems: [
-      ...rootless(cluster, folder.chain).map(
+      ...lackingRootKey(cluster, folder.chain).map(
         ({ machine }) => `${machine.name} lacks the new root key; run \`orlop cluster apply\``,
       ),
       ...(folder.exposedBy === undefined ? [] : [exposedLine(folder.exposedBy)]),

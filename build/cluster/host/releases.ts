@@ -13,7 +13,7 @@ import { compareVersions, VERSION } from '../../../update-engine/release/version
 import { sweep } from '../../fs/host/output.ts'
 import type { Contents } from '../../refresh/compare.ts'
 import { contentsFiles, readContents } from '../../refresh/host/contents.ts'
-import { type Look, type LookWish, lookLines } from '../../refresh/host/look.ts'
+import { type FixCheck, type FixCheckOptions, lookLines } from '../../refresh/host/look.ts'
 import type { Warning } from '../../refresh/warnings.ts'
 import { changesFolder, compareIds } from '../../release/changes.ts'
 import { publishRoots, readChannel, readReleases } from '../../release/host/folder.ts'
@@ -28,10 +28,17 @@ import { DISC_FILE, type Job, PARTS_FILE, type Parts } from '../builder/job.ts'
 import { LOADERS_FILE, loadersOf } from '../loaders.ts'
 import type { Settings } from '../settings.ts'
 import { nextVersion } from '../versions.ts'
-import type { Builder } from './builders.ts'
+import type { BuildRunner } from './builders.ts'
 import type { Folder } from './folder.ts'
-import { adoptFormerRoots, lackOf, makeRootKey, openRoles, ROOT_DAYS, revokedReleases } from './keyring.ts'
-import { keepKit, systemIn, withKeptWarnings } from './kit.ts'
+import { saveInstallerFiles, systemIn, withKeptWarnings } from './installer.ts'
+import {
+  adoptFormerRoots,
+  makeRootKey,
+  missingKeysError,
+  openRoles,
+  ROOT_DAYS,
+  revokedReleases,
+} from './keyring.ts'
 
 export const CHANNEL = 'stable'
 const PARTS_PREFIX = '.parts-'
@@ -39,7 +46,7 @@ const PARTS_PREFIX = '.parts-'
 const DRAFT_FILE = '.draft'
 const CHANGES_KEPT = 16
 
-/** `kitFolder` returns the place of a release's `KIT_FILES`, beside the folders that machines read. */
+/** `kitFolder` returns the place of a release's installer files, beside the folders that machines read. */
 export function kitFolder(version: string): string {
   return `install/${version}`
 }
@@ -121,12 +128,12 @@ export class Releases {
     return version && keyring ? await readContents(this.path, version, keyring, this.arch) : undefined
   }
 
-  /** Finds the packages that the next release would have. */
-  look(builder: Builder, packages: LookWish): Promise<Look> {
+  /** Checks for fixes, and returns the packages that the next release would have. */
+  look(runner: BuildRunner, packages: FixCheckOptions): Promise<FixCheck> {
     const job = { version: '0.0.0', isQuick: false, packages, isLookOnly: true }
-    return this.#build(builder, job, async ({ look }) => {
-      await replaceFile(join(this.path, LOADERS_FILE), loadersOf(look.contents.lock))
-      return look
+    return this.#build(runner, job, async ({ look: check }) => {
+      await replaceFile(join(this.path, LOADERS_FILE), loadersOf(check.contents.lock))
+      return check
     })
   }
 
@@ -136,7 +143,7 @@ export class Releases {
    * @returns its version, or that of the last one
    */
   async make(
-    builder: Builder,
+    runner: BuildRunner,
     { isQuick, packages = {}, taken = [], onWarnings }: MakeWish,
   ): Promise<string> {
     const publisher = await this.unlock()
@@ -148,19 +155,23 @@ export class Releases {
     const contents = await this.contentsOf(before)
     // A release that is lost may be above the last one here, which machines would then never take.
     const last = before &&
-      before === highest && { version: before, system: await systemIn(this.#kit(before)), contents }
-    const wish =
+      before === highest && {
+        version: before,
+        system: await systemIn(this.#installerFolder(before)),
+        contents,
+      }
+    const wanted =
       'contents' in packages ? packages : { baseline: contents, isFirst: highest === undefined, ...packages }
-    const job = { version, isQuick, packages: wish, last: last || undefined }
-    return await this.#build(builder, job, async ({ slot, look, warnings: found = [] }, at) => {
-      if (wish !== packages) for (const line of lookLines(look)) this.#progress.note(line)
-      const warnings = slot ? found : await withKeptWarnings(this.#kit(before!), found)
+    const job = { version, isQuick, packages: wanted, last: last || undefined }
+    return await this.#build(runner, job, async ({ slot, look: check, warnings: found = [] }, at) => {
+      if (wanted !== packages) for (const line of lookLines(check)) this.#progress.note(line)
+      const warnings = slot ? found : await withKeptWarnings(this.#installerFolder(before!), found)
       for (const { what, why } of warnings) this.#progress.note(`${what}: ${why}`)
       onWarnings?.(warnings)
       if (slot === undefined) return before!
       await replaceFile(join(this.path, DRAFT_FILE), version)
       // The release's own folder comes last, and says that all is there.
-      await keepKit(this.#kit(version), at, slot.system, warnings)
+      await saveInstallerFiles(this.#installerFolder(version), at, slot.system, warnings)
       const bytesOf = async (name: string) => ({ kind: 'bytes' as const, bytes: await readFile(at(name)) })
       const parts = {
         ...slot,
@@ -170,9 +181,9 @@ export class Releases {
         vmlinuz: await bytesOf('vmlinuz'),
         initrd: await bytesOf('initrd'),
         extensions: slot.extensions.map(extension => ({ extension, path: at(`${extension.name}.ext`) })),
-        beside: contentsFiles(version, look.contents, planned.signers),
+        beside: contentsFiles(version, check.contents, planned.signers),
       }
-      await makeRelease({ ...planned, notes: look.notes }, parts, { progress: this.#progress })
+      await makeRelease({ ...planned, notes: check.notes }, parts, { progress: this.#progress })
       return version
     })
   }
@@ -192,14 +203,14 @@ export class Releases {
 
   /** Writes the disc of a release. @throws UserError if this computer's Orlop builds another system */
   async makeDisc(
-    builder: Builder,
+    runner: BuildRunner,
     job: Pick<Job, 'version' | 'isQuick' | 'discKeys'>,
     path: string,
   ): Promise<void> {
     const contents = await this.contentsOf(job.version)
     const packages = contents ? { contents, changes: [], notes: '', warnings: [] } : { isLocked: true }
-    await this.#build(builder, { ...job, packages }, async ({ slot }, at) => {
-      if (slot?.system !== (await systemIn(this.#kit(job.version))))
+    await this.#build(runner, { ...job, packages }, async ({ slot }, at) => {
+      if (slot?.system !== (await systemIn(this.#installerFolder(job.version))))
         throw new UserError(
           `this computer builds another system than release ${job.version}`,
           'run `orlop cluster update` first',
@@ -259,7 +270,7 @@ export class Releases {
     const offered = await this.offered()
     // Without a channel nothing vouches for a release of revoked keys, and it would stop every later signing.
     const spent =
-      offered.length === 0 ? await revokedReleases(this.#places, this.arch) : await this.versions()
+      offered.length === 0 ? await revokedReleases(this.#keyFolders, this.arch) : await this.versions()
     await this.offer(spent.filter(one => !offered.includes(one)))
   }
 
@@ -269,18 +280,18 @@ export class Releases {
   }
 
   /** Returns the error for keys that this computer lacks, if any. It asks and changes nothing. */
-  lackOf(...roles: RoleName[]): Promise<UserError | undefined> {
-    return lackOf(this.#places, roles)
+  missingKeysError(...roles: RoleName[]): Promise<UserError | undefined> {
+    return missingKeysError(this.#keyFolders, roles)
   }
 
   /** Replaces all keys, without the old root key. @param versions of the root documents that machines have */
   async rekey(versions: readonly number[]): Promise<void> {
-    await makeRootKey(this.#places, versions, this.#passphrases)
+    await makeRootKey(this.#keyFolders, versions, this.#passphrases)
   }
 
   /** Is `renew` for releases and a channel that keys of a former chain have signed. */
   async resign(): Promise<void> {
-    await adoptFormerRoots(this.#places)
+    await adoptFormerRoots(this.#keyFolders)
     await this.renew()
   }
 
@@ -312,26 +323,26 @@ export class Releases {
     await rm(join(this.path, DRAFT_FILE), { force: true })
   }
 
-  get #places() {
+  get #keyFolders() {
     return { shared: this.#folder.keys, own: this.keys, releases: this.path }
   }
 
   async #open(...roles: RoleName[]): Promise<Keyring> {
     await this.ensureKeys()
-    return await openRoles(this.#places, roles, this.#passphrases)
+    return await openRoles(this.#keyFolders, roles, this.#passphrases)
   }
 
-  #kit(version: string): string {
+  #installerFolder(version: string): string {
     return join(this.path, kitFolder(version))
   }
 
   async #build<T>(
-    builder: Builder,
+    runner: BuildRunner,
     job: Omit<Job, 'out' | 'variant' | 'extensions'>,
     use: (parts: Parts, at: (name: string) => string) => Promise<T>,
   ): Promise<T> {
     const { variant, extensions } = this.#folder.settings
-    // The builder of a command that was killed may still be writing to its own folder.
+    // The build of a command that was killed may still be writing to its own folder.
     await mkdir(this.path, { recursive: true })
     await sweep(this.path, PARTS_PREFIX)
     const out = join(this.path, `${PARTS_PREFIX}${process.pid}`)
@@ -339,7 +350,7 @@ export class Releases {
       job.isLookOnly ? 'Looking for fixes' : `Building the variant ${variant}`,
     )
     try {
-      await builder({ ...job, out, arch: this.arch, variant, extensions }).finally(() => task.end())
+      await runner({ ...job, out, arch: this.arch, variant, extensions }).finally(() => task.end())
       return await use(JSON.parse(await readFile(join(out, PARTS_FILE), 'utf8')), name => join(out, name))
     } finally {
       await rm(out, { recursive: true, force: true })

@@ -11,7 +11,7 @@ import { builderOf, type Machine, type Settings } from '../settings.ts'
 import { answering, type Surveyed, speakerOf } from '../survey.ts'
 import { loginUserData } from '../user-data.ts'
 import { configure, mistakesIn, pendingLines, pendingOf } from './configure.ts'
-import { giveAddresses } from './dns.ts'
+import { updateDnsAddresses } from './dns.ts'
 import { endCluster } from './end.ts'
 import { replaceKeys, settleBuilder, whyNoNewBuilder } from './equip.ts'
 import { firewallPlan } from './firewall.ts'
@@ -83,16 +83,16 @@ async function removeAmong(
   const { name } = machine
   const staying = cluster.filter(one => one.machine !== machine)
   needAnswer(cluster)
-  const speaker = speakerOf(staying)
-  if (speaker === undefined) return refuse([whyNoSpeaker(cluster, staying)])
+  const etcdHost = speakerOf(staying)
+  if (etcdHost === undefined) return refuse([whyNoEtcdHost(cluster, staying)])
   const step = stepFor(session, cluster, name)
   const moves = settings.updateServer !== folder.settings.updateServer
   const isBuilder = builderOf(folder.settings) === name
-  const lack = isBuilder ? await releases.lackOf('root') : undefined
-  const listing = await listApps(session, speaker.machine, options)
+  const lack = isBuilder ? await releases.missingKeysError('root') : undefined
+  const listing = await listApps(session, etcdHost.machine, options)
   refuse([
     ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),
-    ...(options.losesData ? [] : whyHome(listing, machine, speaker.machine)),
+    ...(options.losesData ? [] : whyHome(listing, machine, etcdHost.machine)),
     ...(moves && lack === undefined ? whyNoNewBuilder(session, cluster, settings) : []),
     ...(moves ? await mistakesIn(folder, settings, folder.logins) : []),
   ])
@@ -123,11 +123,11 @@ async function removeAmong(
       refuse([`${name} ${change}; type the command again to see that plan`])
     }
     if (!options.losesData)
-      refuse(whyHome(await listApps(session, speaker.machine, options), machine, speaker.machine))
+      refuse(whyHome(await listApps(session, etcdHost.machine, options), machine, etcdHost.machine))
     const replacesKeys = isBuilder && lack === undefined
     if (replacesKeys) await replaceKeys(session, now, settings)
     const rest = await takeOut(session, now, machine, settings, {
-      other: speaker.machine,
+      other: etcdHost.machine,
       leavesKeys: lack !== undefined,
     })
     if (replacesKeys)
@@ -139,7 +139,7 @@ async function removeAmong(
 }
 
 /** A machine that is etcd's only member has a majority by itself, and needs another to hand over to. */
-function whyNoSpeaker(cluster: readonly Surveyed[], staying: readonly Surveyed[]): string {
+function whyNoEtcdHost(cluster: readonly Surveyed[], staying: readonly Surveyed[]): string {
   const { machine, trouble } = staying[0]!
   if (speakerOf(cluster) === undefined || answering(staying).length > 0) return NO_MAJORITY
   return `no other machine answers; ${machine.name}: ${trouble}; start it, or remove it first`
@@ -225,7 +225,7 @@ async function takeOut(
     )
   }
   const rest = settled.filter(one => one.machine !== machine)
-  await giveAddresses(session, rest, settings)
+  await updateDnsAddresses(session, rest, settings)
   if (leavesKeys) {
     if (builderOf(settings) === undefined) await staying.run(FORGET_REPORT)
     // The folder tells the root key's holder that the builder's keys are still to be revoked.

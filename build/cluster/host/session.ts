@@ -26,7 +26,7 @@ export interface Session {
   progress: Progress
   signal: AbortSignal
   print(line: string): void
-  /** The least pause between two looks at something that is awaited. */
+  /** The least pause between two polls. */
   pauseMs: number
 }
 
@@ -69,8 +69,10 @@ export async function shown<T>(
   }
 }
 
-/** `Look` is the result of one look at something that is awaited: it has come, or why not. `isWorking` says that it has made progress. */
-export type Look<T> = { value: T } | { why: string; isWorking?: boolean }
+/** `PollResult` has the awaited value, or why it has not come. `isWorking` says that there was progress. */
+export type PollResult<T> = { value: T } | { why: string; isWorking?: boolean }
+/** @deprecated Use `PollResult`. */
+export type Look<T> = PollResult<T>
 
 /** `watchProgress` returns a function that tells whether a state is new. Work that goes round in circles makes none. */
 export function watchProgress(): (state: string) => boolean {
@@ -79,24 +81,24 @@ export function watchProgress(): (state: string) => boolean {
 }
 
 /**
- * `until` looks again and again.
+ * `until` polls until there is a value.
  *
- * @param limitMs counts from the last look that has seen progress
+ * @param limitMs counts from the last poll that has seen progress
  * @throws the error of `late`, which gets the last reason
  */
 export async function until<T>(
   { signal, pauseMs }: Pick<Session, 'signal' | 'pauseMs'>,
   limitMs: number,
-  look: () => Promise<Look<T>>,
+  poll: () => Promise<PollResult<T>>,
   late: (why: string) => Error,
 ): Promise<T> {
   for (let endAt = performance.now() + limitMs; ;) {
     const beganAt = performance.now()
-    const result = await look()
+    const result = await poll()
     if ('value' in result) return result.value
     if (result.isWorking) endAt = performance.now() + limitMs
     if (performance.now() > endAt) throw late(result.why)
-    // A slow look shows a busy machine, which the looks must not keep from its work.
+    // A slow poll shows a busy machine, which the polls must not keep from its work.
     await pause(Math.min(pauseMs + performance.now() - beganAt, PAUSES_MAX * pauseMs), undefined, { signal })
   }
 }

@@ -30,7 +30,7 @@ shift 4; exec "$@"`,
 
 function setUp(t, fakes) {
   const bin = Object.fromEntries(Object.entries(fakes).map(([name, text]) => [name, `#!/bin/sh\n${text}\n`]))
-  const folder = t.testdir({ bin, cargo: EVIL.repeat(50_000) })
+  const folder = t.testdir({ bin, source: EVIL.repeat(50_000) })
   for (const name of Object.keys(bin)) chmodSync(join(folder, 'bin', name), 0o755)
   return folder
 }
@@ -139,8 +139,8 @@ t.test("a connection that breaks after a warning of sudo's is no refusal", async
 t.test('files arrive whole, or not at all', async t => {
   const { folder, server } = await logIn(t, 'open sesame')
   const shell = await server()
-  const [cargo, there, here] = ['cargo', 'there/it is', 'back/file'].map(name => join(folder, name))
-  await send(shell, [{ there, here: [cargo, cargo] }], '', silent)
+  const [source, there, here] = ['source', 'there/it is', 'back/file'].map(name => join(folder, name))
+  await send(shell, [{ there, here: [source, source] }], '', silent)
   const size = statSync(there).size
   await t.rejects(fetch(shell, [{ there, here, size: size + 1 }], '', silent), /has changed/)
   await t.rejects(fetch(shell, [{ there, here, size: size - 1 }], '', silent), /has changed/)
@@ -148,7 +148,7 @@ t.test('files arrive whole, or not at all', async t => {
   await fetch(shell, [{ there, here, size }], '', silent)
   t.ok(readFileSync(here, 'utf8') === EVIL.repeat(100_000))
   const cut = { run: (text, options) => shell.run(text, { ...options, input: Readable.from(['half']) }) }
-  await t.rejects(send(cut, [{ there, here: [cargo] }], '', silent), /arrived damaged/)
+  await t.rejects(send(cut, [{ there, here: [source] }], '', silent), /arrived damaged/)
   t.equal(statSync(there).size, size)
 })
 

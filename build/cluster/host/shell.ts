@@ -20,7 +20,7 @@ import {
   type Sudo,
 } from '../ssh-arguments.ts'
 import { LOGIN_REFUSED, type Obstacle, refusalOf, SSH_FAILED } from '../ssh-refusals.ts'
-import { Stall } from './stall.ts'
+import { Watchdog } from './watchdog.ts'
 
 export interface RunOptions {
   /** The script's input. */
@@ -116,14 +116,14 @@ export class SshShell implements Shell {
     this.#signal.throwIfAborted()
     const { timeoutMs = SILENCE_MS_MAX } = options
     const sudo: Sudo = options.isUnprivileged ? { kind: 'none' } : this.sudo
-    using stall = new Stall(timeoutMs)
+    using watchdog = new Watchdog(timeoutMs)
     const words = [...this.#arguments(options), remoteCommand(sudo)]
-    const child = spawn('ssh', words, { signal: AbortSignal.any([this.#signal, stall.signal]) })
+    const child = spawn('ssh', words, { signal: AbortSignal.any([this.#signal, watchdog.signal]) })
     const ended = new Promise<number | Error>(resolve => {
       child.on('error', resolve).on('close', status => resolve(status ?? SSH_FAILED))
     })
     let [last, stderr] = ['', '']
-    child.stderr.on('data', stall.putOff)
+    child.stderr.on('data', watchdog.reset)
     createInterface({ input: child.stderr }).on('line', line => {
       last = printable(line).trim().slice(0, LINE_LENGTH_MAX) || last
       stderr = `${stderr}${line.slice(0, LINE_LENGTH_MAX)}\n`.slice(-SAID_LENGTH_MAX)
@@ -137,7 +137,7 @@ export class SshShell implements Shell {
       try {
         for await (const piece of options.input ?? []) {
           yield piece
-          stall.putOff()
+          watchdog.reset()
         }
       } catch (error) {
         unread = error
@@ -148,7 +148,7 @@ export class SshShell implements Shell {
     const { text, hasBegun } = await readOutput(
       child.stdout,
       options.output,
-      stall.putOff,
+      watchdog.reset,
       begun.resolve,
     ).catch((error: unknown) => {
       child.kill()
@@ -160,8 +160,8 @@ export class SshShell implements Shell {
     this.#signal.throwIfAborted()
     if (unread !== undefined) throw unread
     if (errorCode(status) === 'ENOENT') throw new UserError('ssh is missing', "install OpenSSH's client")
-    if (stall.signal.aborted)
-      throw new Unreachable(this.#name, `${script.name} ${stall.describe()}`, 'connection')
+    if (watchdog.signal.aborted)
+      throw new Unreachable(this.#name, `${script.name} ${watchdog.describe()}`, 'connection')
     if (status instanceof Error) throw status
     if (!hasBegun) {
       const { reason, kind } = refusalOf({ status, stdout: text, stderr }, this.#destination)

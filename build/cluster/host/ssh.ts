@@ -118,7 +118,7 @@ export class Ssh implements Reach {
     asker?: Asker,
   ): Promise<Sudo | { kind: 'refused'; reason: string }> {
     const refused = (reason: string) => ({ kind: 'refused', reason }) as const
-    // The trial runs sh, as scripts do, since sudoers may allow only some programs. -k ignores a password that sudo
+    // The check runs sh, as scripts do, since sudoers may allow only some programs. -k ignores a password that sudo
     // remembers from another login, and would forget in the middle of the work.
     let sudo = await attempt(shell, 'sudo', sh`sudo -n -k sh -c :`)
     if (sudo.kind === 'granted') return { kind: 'free' }

@@ -1,4 +1,4 @@
-// From installed machines to a cluster that runs. Each step looks first whether it is needed.
+// From installed machines to a cluster that runs. Each step checks first whether it is needed.
 
 import { randomBytes } from 'node:crypto'
 import { UserError } from '#lib/errors.ts'
@@ -16,9 +16,9 @@ import { configure, pendingOf } from './configure.ts'
 import { NO_MAJORITY, survey } from './machines.ts'
 import { settleMembers } from './members.ts'
 import { listServed } from './mirror.ts'
-import { settleRoot } from './rekey.ts'
+import { reconcileRootKey } from './rekey.ts'
 import { stock, updateServerOf } from './serve.ts'
-import { type Look, type Session, shown, sideBySide, until, watchProgress } from './session.ts'
+import { type PollResult, type Session, shown, sideBySide, until, watchProgress } from './session.ts'
 
 const ETCD_MS_MAX = 300_000
 const READY_MS_MAX = 900_000
@@ -31,7 +31,7 @@ export async function found(session: Session): Promise<Surveyed[]> {
   if (server !== undefined && answering(cluster).some(({ machine }) => machine.name === server.name))
     await stock(session, cluster, server)
   // A new machine may come from an image that is older than the root key. Running ones are left to `apply`.
-  await settleRoot(
+  await reconcileRootKey(
     session,
     cluster.filter(({ seen }) => seen?.secret === undefined || folder.history.length === 0),
   )
@@ -46,13 +46,13 @@ export async function found(session: Session): Promise<Surveyed[]> {
   )
   for (const pending of pendingOf(folder, founder, randomBytes(32).toString('hex')))
     await configure(session, pending)
-  const look = async (): Promise<Look<Surveyed[]>> => {
+  const poll = async (): Promise<PollResult<Surveyed[]>> => {
     cluster = await survey(session)
     return speakerOf(cluster) === undefined ? { why: NO_MAJORITY } : { value: cluster }
   }
   if (speakerOf(cluster) !== undefined) return cluster
   return await shown(session, 'Waiting for etcd', () =>
-    until(session, ETCD_MS_MAX, look, why => new UserError(why)),
+    until(session, ETCD_MS_MAX, poll, why => new UserError(why)),
   )
 }
 
@@ -67,7 +67,7 @@ export async function join(
   newcomers: readonly Machine[],
 ): Promise<Surveyed[]> {
   const { folder, reach } = session
-  const speaker = speakerOf(cluster)!
+  const etcdHost = speakerOf(cluster)!
   // A `create` that is typed again may have other flags for the firewall.
   const hasOldPolicy = (seen: Seen) =>
     folder.history.length === 0 && policyLines(seen.policy, policyOf(folder.settings)).length > 0
@@ -75,8 +75,8 @@ export async function join(
     newcomers.some(({ name }) => name === machine.name) &&
     (seen?.secret === undefined || seen.isUnfinished || hasOldPolicy(seen))
   if (cluster.some(isNew)) {
-    const secret = (await (await reach.machine(speaker.machine)).run(SECRET)).trim()
-    const peers = peersOf(speaker.seen.members, nodesOf(cluster))
+    const secret = (await (await reach.machine(etcdHost.machine)).run(SECRET)).trim()
+    const peers = peersOf(etcdHost.seen.members, nodesOf(cluster))
     await sideBySide(
       pendingOf(folder, cluster.filter(isNew), secret),
       async pending => {
@@ -152,7 +152,7 @@ async function withExtensions(
 async function untilReady(session: Session, machine: Machine, extensions: readonly string[]): Promise<void> {
   const shell = await session.reach.machine(machine)
   const isNew = watchProgress()
-  const look = async (): Promise<Look<undefined>> => {
+  const poll = async (): Promise<PollResult<undefined>> => {
     const why = printable(await shell.run(lackScript(extensions))).trim()
     return why === '' ? { value: undefined } : { why, isWorking: isNew(why) }
   }
@@ -162,6 +162,6 @@ async function untilReady(session: Session, machine: Machine, extensions: readon
       `see \`orlop cluster ssh ${machine.name} journalctl -u ${unit}\``,
     )
   await shown(session, `${machine.name}: starting mesh, etcd, fleet and extensions`, () =>
-    until(session, READY_MS_MAX, look, late),
+    until(session, READY_MS_MAX, poll, late),
   )
 }

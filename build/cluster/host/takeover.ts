@@ -1,4 +1,4 @@
-// Jump, prove, install, restart. No disk is written before every server has passed the proof, and no server is erased
+// Kexec, prove, install, restart. No disk is written before every server has passed the proof, and no server is erased
 // before the last one has started from its disk.
 
 import { join } from 'node:path'
@@ -31,8 +31,8 @@ import {
   RESTART,
   rehearseScript,
 } from '../scripts/install.ts'
-import { clearScript, GO_BACK, jumpScript, loadScript, ownFiles, PUT_OFF } from '../scripts/jump.ts'
-import { JOB_FOLDER, jumpFolderIn, WORK_PLACE } from '../scripts/places.ts'
+import { clearScript, GO_BACK, kexecScript, loadScript, ownFiles, PUT_OFF } from '../scripts/jump.ts'
+import { JOB_FOLDER, kexecFolderIn, WORK_PLACE } from '../scripts/places.ts'
 import { MACHINE_ID, type Machine } from '../settings.ts'
 import { loginUserData } from '../user-data.ts'
 import { RESTART_MS_MAX, untilOrlop } from './look.ts'
@@ -120,7 +120,7 @@ async function prepare(
   const { folder, releases, progress } = session
   const { machine, stage } = target
   const { name } = machine
-  const facts = stage === 'foreign' ? await jump(session, target, takeover) : target.facts
+  const facts = stage === 'foreign' ? await bootFromMemory(session, target, takeover) : target.facts
   const shell = await session.reach.machine(machine)
   if (stage !== 'disc') {
     inMemory.set(target, shell)
@@ -134,13 +134,13 @@ async function prepare(
     files: filesOf(session, target),
     userData: loginUserData(name, folder.logins),
   }
-  const kit = join(releases.path, kitFolder(facts.orlop!.version))
+  const installer = join(releases.path, kitFolder(facts.orlop!.version))
   await shell.run(MAKE_JOB_FOLDER)
-  const cargo = ['install.zst', 'tools.tar'].map(file => ({
+  const transfers = ['install.zst', 'tools.tar'].map(file => ({
     there: `${JOB_FOLDER}/${file}`,
-    here: [join(kit, file)],
+    here: [join(installer, file)],
   }))
-  await send(shell, cargo, `${name}: sending the installation`, progress)
+  await send(shell, transfers, `${name}: sending the installation`, progress)
   await shown(session, `${name}: proving disk, names and time`, async () => {
     await shell.run(rehearseScript(job))
     const sections = readSections(await shell.run(surroundingsScript(Date.now())))
@@ -156,24 +156,28 @@ function filesOf({ folder: { settings } }: Session, target: Target): Record<stri
   return { ...(policy.closed && { [POLICY_FILE]: policyText(policy) }), ...ownFiles(target, settings.id) }
 }
 
-async function jump(session: Session, target: Target, { version, wayBackMinutes }: Takeover): Promise<Facts> {
+async function bootFromMemory(
+  session: Session,
+  target: Target,
+  { version, wayBackMinutes }: Takeover,
+): Promise<Facts> {
   const { folder, releases, progress } = session
   const { machine, shell } = target
   const { id, architecture: arch } = folder.settings
-  const [release, kit] = [releaseFolder(version, arch), kitFolder(version)].map(path =>
+  const [release, installer] = [releaseFolder(version, arch), kitFolder(version)].map(path =>
     join(releases.path, path),
   ) as [string, string]
-  const place = jumpFolderIn(workPlaceOf(target.facts) ?? WORK_PLACE)
-  const cargo = [
-    { there: `${place}/tools.tar`, here: [join(kit, 'tools.tar')] },
+  const place = kexecFolderIn(workPlaceOf(target.facts) ?? WORK_PLACE)
+  const transfers = [
+    { there: `${place}/tools.tar`, here: [join(installer, 'tools.tar')] },
     { there: `${place}/vmlinuz`, here: [join(release, 'vmlinuz')] },
     {
       there: `${place}/initrd`,
-      here: [join(kit, 'initrd.head'), join(release, 'root.img'), join(kit, 'initrd.tail')],
+      here: [join(installer, 'initrd.head'), join(release, 'root.img'), join(installer, 'initrd.tail')],
     },
   ]
   await shell.run(clearScript(place))
-  await send(shell, cargo, `${machine.name}: sending release ${version}`, progress)
+  await send(shell, transfers, `${machine.name}: sending release ${version}`, progress)
   return await shown(session, `${machine.name}: starting Orlop from memory`, async () => {
     const load = loadScript(target, { id, arch, logins: folder.logins, wayBackMinutes }, place)
     const said = await shell.run(load).catch((error: unknown) => {
@@ -186,7 +190,7 @@ async function jump(session: Session, target: Target, { version, wayBackMinutes 
     const [hostKey] = findLogins(said)
     if (hostKey === undefined) throw new UserError(`${machine.name} has shown no host key`)
     await folder.setHostKey(machine.name, hostKey.key)
-    await shell.run(jumpScript(place)).catch(ifUnreachable(''))
+    await shell.run(kexecScript(place)).catch(ifUnreachable(''))
     await shell.hangUp()
     const advice = `check machines/${machine.name}/; if the old system does not come back, its kernel hangs: press the provider's reset button`
     // The wait ends before the old system is back, whose sshd would count each attempt against this computer.
@@ -256,9 +260,9 @@ async function restart(session: Session, target: Target, { bootWaitMs }: Takeove
     await shell.hangUp()
     const step = stepOfUser(target)
     if (step !== undefined) progress.note(`${machine.name} has Orlop on its disk. Now ${step}.`)
-    const look =
+    const usualAdvice =
       'look at its console at the provider, and set it to boot from its disk; see docs/providers.md'
-    const advice = step ?? look
+    const advice = step ?? usualAdvice
     const wanted = { before: facts, isOnDisk: true, limitMs: bootWaitMs ?? RESTART_MS_MAX, advice }
     facts = await shown(session, `${machine.name}: starting from its disk`, () =>
       untilOrlop(session, machine, wanted),

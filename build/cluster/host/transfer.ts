@@ -8,7 +8,7 @@ import type { Progress } from '#lib/progress.ts'
 import { script, sh } from '../script.ts'
 import type { RunOptions, Shell } from './shell.ts'
 
-/** `Cargo` is a file on the other side, and the files here that it is made of, one after the other. */
+/** `Cargo` is one transfer: a file on the other side, and the files here that it is made of, one after the other. */
 export interface Cargo {
   there: string
   here: readonly string[]
@@ -18,18 +18,18 @@ export interface Cargo {
 const SILENCE_MS_MAX = 1_800_000
 const READ_BYTES = 1 << 20
 
-type Way = Pick<RunOptions, 'isUnprivileged'>
+type TransferOptions = Pick<RunOptions, 'isUnprivileged'>
 
 /** `send` copies files to a server. Each one gets its name when it is on the disk there, with the right hash. */
 export async function send(
   shell: Shell,
-  cargo: readonly Cargo[],
+  transfers: readonly Cargo[],
   title: string,
   progress: Progress,
-  way: Way = {},
+  options: TransferOptions = {},
 ): Promise<void> {
   const sizes = await Promise.all(
-    cargo.flatMap(({ here }) => here.map(async path => (await stat(path)).size)),
+    transfers.flatMap(({ here }) => here.map(async path => (await stat(path)).size)),
   )
   const task = progress.begin(title, {
     total: sizes.reduce((sum, size) => sum + size, 0),
@@ -37,7 +37,7 @@ export async function send(
     isRow: true,
   })
   try {
-    for (const { there, here } of cargo) {
+    for (const { there, here } of transfers) {
       const hash = createHash('sha256')
       for (const path of here) for await (const bytes of createReadStream(path)) hash.update(bytes)
       const input = async function* () {
@@ -55,7 +55,7 @@ cat > ${part}
 sync ${part}
 mv ${part} ${there}`
       await shell.run(script(`sending ${basename(there)}`, receive), {
-        ...way,
+        ...options,
         input: input(),
         timeoutMs: SILENCE_MS_MAX,
       })
@@ -71,7 +71,7 @@ export async function fetch(
   files: readonly { there: string; here: string; size: number }[],
   title: string,
   progress: Progress,
-  way: Way = {},
+  options: TransferOptions = {},
 ): Promise<void> {
   const task = progress.begin(title, {
     total: files.reduce((sum, { size }) => sum + size, 0),
@@ -91,7 +91,7 @@ export async function fetch(
           task.advance(bytes.length)
         }
         await shell.run(script(`fetching ${basename(there)}`, sh`cat ${there}`), {
-          ...way,
+          ...options,
           output,
           timeoutMs: SILENCE_MS_MAX,
         })

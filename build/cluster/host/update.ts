@@ -5,7 +5,7 @@ import { printable } from '#lib/printable.ts'
 import type { Group, ReleaseList } from '../../../update-engine/server/api.ts'
 import { Cache } from '../../cache/host/cache.ts'
 import type { Contents } from '../../refresh/compare.ts'
-import { ownersWishes } from '../../refresh/hold.ts'
+import { ownersRequests } from '../../refresh/hold.ts'
 import { needRehearsal } from '../../refresh/host/rehearse.ts'
 import { FAILURE } from '../builder/job.ts'
 import { jsonOf, linesOf, script, sh } from '../script.ts'
@@ -15,17 +15,25 @@ import type { Machine } from '../settings.ts'
 import { answering, type Seen, type Surveyed } from '../survey.ts'
 import { heldRelease, type Offer, rolloutTarget, updateLines, windowWords } from '../update-plan.ts'
 import { commonVersion, reportedVersion, spentVersions } from '../versions.ts'
-import { type Builder, whyNotHere } from './builders.ts'
+import { type BuildRunner, whyNotHere } from './builders.ts'
 import { builderLines, losesKeys, orlopLine, settleBuilder } from './equip.ts'
 import { builderFor } from './grow.ts'
 import { firstSurvey, needAnswer, needDescent, survey, withLock } from './machines.ts'
 import { pull, push } from './mirror.ts'
 import { recordOrlop } from './orlop.ts'
 import { buildMistakes } from './recipes.ts'
-import { exposedLine, rootless } from './rekey.ts'
+import { exposedLine, lackingRootKey } from './rekey.ts'
 import { CHANNEL } from './releases.ts'
 import { updateServerOf } from './serve.ts'
-import { confirmAtTerminal, type Look, refuse, type Session, shown, until, watchProgress } from './session.ts'
+import {
+  confirmAtTerminal,
+  type PollResult,
+  refuse,
+  type Session,
+  shown,
+  until,
+  watchProgress,
+} from './session.ts'
 import { Unreachable } from './shell.ts'
 import { ifUnreachable } from './ssh.ts'
 import { prepareUpdateServer } from './start.ts'
@@ -64,7 +72,7 @@ export async function update(session: Session, options: UpdateOptions): Promise<
   needDescent(session, cluster)
   const server = needServer(session, cluster)
   const isHere = folder.settings.builder === 'here'
-  await needFit(session, cluster, options)
+  await checkFlags(session, cluster, options)
   const told = await readOffer(session, server).catch((error: unknown) => {
     // A command that was cut off may have left the update server without its token, which it gets below.
     if (!(error instanceof UserError) || error instanceof Unreachable) throw error
@@ -116,7 +124,7 @@ export async function update(session: Session, options: UpdateOptions): Promise<
 }
 
 /** @throws UserError if the flags do not fit the cluster, or the folder needs another command first */
-async function needFit(
+async function checkFlags(
   { folder }: Session,
   cluster: readonly Surveyed[],
   options: UpdateOptions,
@@ -124,7 +132,7 @@ async function needFit(
   const isHere = folder.settings.builder === 'here'
   if (losesKeys(cluster, folder.settings))
     throw new UserError('cluster.yml has removed or moved the builder', 'run `orlop cluster apply` first')
-  const [lacking] = rootless(cluster, folder.chain)
+  const [lacking] = lackingRootKey(cluster, folder.chain)
   if (lacking !== undefined)
     throw new UserError(`${lacking.machine.name} lacks the new root key`, 'run `orlop cluster apply` first')
   if (folder.exposedBy !== undefined && !options.goesBack) refuse([exposedLine(folder.exposedBy)])
@@ -151,7 +159,7 @@ export function needServer(session: Session, cluster: readonly Surveyed[]): Mach
   throw new UserError(`${name} serves the releases, and is unreachable`, 'start it, or remove it')
 }
 
-async function builderIn(session: Session, cluster: readonly Surveyed[]): Promise<Builder> {
+async function buildRunnerFor(session: Session, cluster: readonly Surveyed[]): Promise<BuildRunner> {
   const candidates = (whyNotHere() === undefined ? [] : answering(cluster)).map(async ({ machine }) => {
     const shell = await session.reach.machine(machine)
     const [memoryBytes = 0, freeBytes = 0] = linesOf(await shell.run(ROOM)).map(
@@ -179,10 +187,10 @@ async function releaseHere(
     await push(session, server)
     if (goesBack) return
     const offered = await releases.offered()
-    const holds = ownersWishes(session.folder.settings.hold)
+    const holds = ownersRequests(session.folder.settings.hold)
     const baseline = holds.length > 0 && (await needContents(session, heldRelease(rollout, running)!))
-    const wish = { isQuick, packages: { isLocked, holds, ...(baseline && { baseline }) }, taken: running }
-    const next = await releases.make(await builderIn(session, cluster), wish)
+    const options = { isQuick, packages: { isLocked, holds, ...(baseline && { baseline }) }, taken: running }
+    const next = await releases.make(await buildRunnerFor(session, cluster), options)
     const former = commonVersion(running)!
     if (
       !skipsRehearsal &&
@@ -190,8 +198,8 @@ async function releaseHere(
       offered.includes(former) &&
       whyNotHere() === undefined
     ) {
-      const cast = { former, next, lock: (await releases.contentsOf(next))!.lock }
-      await rehearse(await releases.unlock(), cast, {
+      const versions = { former, next, lock: (await releases.contentsOf(next))!.lock }
+      await rehearse(await releases.unlock(), versions, {
         root,
         cache: await Cache.open(),
         progress,
@@ -303,7 +311,7 @@ async function updateNow(session: Session, machine: Machine, first: Seen, versio
       `see \`orlop cluster ssh ${name} update_engine_client -status\``,
     )
   const isNew = watchProgress()
-  const look = async (): Promise<Look<string>> => {
+  const poll = async (): Promise<PollResult<string>> => {
     const [{ seen, trouble }] = (await survey(session, [machine])) as [Surveyed]
     if (seen === undefined) return { why: trouble }
     if (seen.bootId !== before.bootId)
@@ -318,7 +326,7 @@ async function updateNow(session: Session, machine: Machine, first: Seen, versio
   const late = (why: string) =>
     new UserError(`${name} is not healthy with ${version}: ${why}`, 'see `orlop cluster status`')
   const runs = await shown(session, `${name}: draining and restarting`, () =>
-    until(session, RESTART_MS_MAX, look, late),
+    until(session, RESTART_MS_MAX, poll, late),
   )
   if (runs !== version)
     throw new UserError(

@@ -21,14 +21,19 @@ import { describeOrlop } from '../../version.ts'
 import { isOlderOrlop, type Order } from '../order.ts'
 import { commonVersion, spentVersions } from '../versions.ts'
 
-/** `Fleet` is what the update server knows. `running` has a version for each machine, also for those that are away. */
-export interface Fleet {
+/**
+ * `GroupStatus` is what the update server knows of the cluster's group.
+ * `running` has a version for each machine, also for those that are away.
+ */
+export interface GroupStatus {
   running: string[]
   rollout:
     | (Pick<Rollout, 'version' | 'state' | 'isBack' | 'before' | 'passed' | 'why' | 'mayResume'> &
         Partial<Pick<Rollout, 'startedAt' | 'failed'>>)
     | undefined
 }
+/** @deprecated Use `GroupStatus`. */
+export type Fleet = GroupStatus
 
 /** `Memory` is the builder's own part of the report. */
 export type Memory = Partial<{
@@ -139,7 +144,10 @@ export function doubtsClock(
 
 /** `baselineOf` returns the release that the next one follows on the machines. They never get one that was stopped, and
  * after a halt they go on to the last one that has passed its first stage. */
-export function baselineOf(offered: readonly string[], { rollout, running }: Fleet): string | undefined {
+export function baselineOf(
+  offered: readonly string[],
+  { rollout, running }: GroupStatus,
+): string | undefined {
   const usual = commonVersion(running)
   const kept = rollout?.isBack
     ? rollout.version
@@ -150,7 +158,7 @@ export function baselineOf(offered: readonly string[], { rollout, running }: Fle
 }
 
 /** `spentOf` returns the releases to delete. A server that knows no machine yet says nothing about what they run. */
-export function spentOf(versions: readonly string[], { rollout, running }: Fleet): string[] {
+export function spentOf(versions: readonly string[], { rollout, running }: GroupStatus): string[] {
   const needed = [...running, rollout?.version ?? '', rollout?.before ?? '', rollout?.passed ?? '']
   return running.length === 0 ? [] : spentVersions(versions, needed)
 }
@@ -165,7 +173,7 @@ export function nextFixes(
   { baseline, running, nowMs }: { baseline: string | undefined; running: readonly string[]; nowMs: number },
 ): Fix[] {
   const waiting = running.length === 0 ? report.fixes : waitingFixes(report, running)
-  // After nights without a look, a fix counts from the first of them, since it may have waited that long.
+  // After nights without a check, a fix counts from the first of them, since it may have waited that long.
   const dueAt = Math.min(Number(report.memory?.seenAt ?? nowMs) + DAY_MS, nowMs)
   const isInBaseline = ({ release }: Fix) =>
     release !== undefined && baseline !== undefined && compareVersions(release, baseline) <= 0
@@ -218,7 +226,7 @@ export function releasedFixes(
 export function targetOf(
   memory: Memory,
   offered: readonly string[],
-  { rollout, running }: Fleet,
+  { rollout, running }: GroupStatus,
 ): string | undefined {
   const newest = offered.at(-1)
   if (newest === undefined || rollout?.state === 'paused' || rollout?.version === newest) return undefined

@@ -4,7 +4,7 @@ import { listed } from '#lib/fixes/judge.ts'
 import { FIXES_MAX, type Held, type HoldCause, type Report } from '#lib/fixes/report.ts'
 import { archOf } from '../../deb/lock.ts'
 import { type Contents, sourceNameOf } from '../../refresh/compare.ts'
-import { type Hold, ownersWishes } from '../../refresh/hold.ts'
+import { type Hold, ownersRequests } from '../../refresh/hold.ts'
 import type { Warning } from '../../refresh/warnings.ts'
 import { bounded, withWarnings } from './decide.ts'
 
@@ -53,7 +53,7 @@ function warningsOnHeld(held: readonly Held[]): Warning[] {
 
 /** `ownersHolds` returns a hold for each name under `hold:` that the release has, as if the mirror had nothing newer. */
 export function ownersHolds(names: readonly string[] | undefined, { lock, node }: Contents): Hold[] {
-  const holds = ownersWishes(names).flatMap(({ source: name, cause, why }) => {
+  const holds = ownersRequests(names).flatMap(({ source: name, cause, why }) => {
     const wanted = name === `linux-image-${archOf(lock)}` ? 'linux' : name
     const item = lock.packages.find(one => [one.name, sourceNameOf(one)].includes(wanted))
     if (name === 'node') return { source: name, from: node, to: node, cause, why }

@@ -8,7 +8,7 @@ import { FAILURE } from '../builder/job.ts'
 import { ORDER_FILE, type Order } from '../order.ts'
 import { withCache } from './host/cache.ts'
 import { type Outcome, runNight } from './host/night.ts'
-import { keptFor, worksFor } from './host/works.ts'
+import { downloadsToKeep, worksFor } from './host/works.ts'
 
 /** The unit takes 2 for a success, because only 1 should start the timer for another try. */
 const STATUS: Record<Outcome, number> = { good: 0, again: 1, failed: 2 }
@@ -24,7 +24,7 @@ try {
   process.once('SIGTERM', () => stop.abort())
   const outcome = await withCache(
     cache => runNight(order, worksFor(order, { cache, progress, signal, tokenFile })),
-    () => keptFor(order, progress),
+    () => downloadsToKeep(order, progress),
   )
   process.exitCode = STATUS[outcome]
 } catch (error) {

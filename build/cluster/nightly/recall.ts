@@ -4,7 +4,7 @@ import { compareVersions } from '../../../update-engine/release/version.ts'
 import { type Contents, sourceNameOf, type Upload } from '../../refresh/compare.ts'
 import type { Order } from '../order.ts'
 import { jsonOf } from '../script.ts'
-import { bounded, type Fleet, type Memory } from './decide.ts'
+import { bounded, type GroupStatus, type Memory } from './decide.ts'
 import { type Findings, NO_FINDINGS, withoutPlace } from './search.ts'
 
 /** `Stop` is a roll-out that has halted or was taken back. */
@@ -18,7 +18,7 @@ export interface Stop {
 
 /** `stopOf` takes a halt by a person, with no failed machine, as it takes `--back`. */
 export function stopOf(
-  { rollout }: Fleet,
+  { rollout }: GroupStatus,
   offered: readonly string[],
   { pending }: Memory,
 ): Stop | undefined {

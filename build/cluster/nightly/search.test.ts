@@ -1,6 +1,6 @@
 import t from 'tap'
 import { seeded } from '#lib/seeded.ts'
-import { afterFailure, afterLook, afterPass, NO_FINDINGS, searchAt, wishesOf } from './search.ts'
+import { afterCheck, afterFailure, afterPass, holdRequestsOf, NO_FINDINGS, searchAt } from './search.ts'
 
 /** Searches until nothing is left to try. `needs` has pairs of sources, of which the first is held with the second. */
 function search(count, bad, cause, needs = []) {
@@ -9,11 +9,11 @@ function search(count, bad, cause, needs = []) {
   const released = new Set()
   let [findings, tries, failures] = [NO_FINDINGS, 0, 0]
   for (let round = 0; round < 200; round++) {
-    const held = new Set(wishesOf(findings).map(({ source }) => source))
+    const held = new Set(holdRequestsOf(findings).map(({ source }) => source))
     for (const [one, other] of needs) if (held.has(other)) held.add(one)
     const uploads = all.filter(({ source }) => !held.has(source) && !released.has(source))
     const before = findings
-    findings = afterLook(findings, place, uploads)
+    findings = afterCheck(findings, place, uploads)
     if (findings !== before) continue
     if (uploads.length === 0)
       return { held: [...held].sort(), tries, failures, isOpen: Boolean(searchAt(findings, place)) }
@@ -65,8 +65,8 @@ t.test('sources that need each other do not make a search endless', async t => {
 t.test('the kernel is left out first, and on the machines it is not tried again to be sure', async t => {
   const uploads = ['curl', 'jq', 'linux', 'sudo'].map(source => ({ source, from: '1', to: '2' }))
   const open = afterFailure(NO_FINDINGS, { cause: 'rollout', detail: 'halted', at: 0, uploads })
-  t.match(wishesOf(open), [{ source: 'linux', upTo: undefined }])
-  t.strictSame(wishesOf(afterPass(open, 'machines', ({ source }) => source !== 'linux')), [
+  t.match(holdRequestsOf(open), [{ source: 'linux', upTo: undefined }])
+  t.strictSame(holdRequestsOf(afterPass(open, 'machines', ({ source }) => source !== 'linux')), [
     { source: 'linux', upTo: '2', cause: 'rollout', why: '2 has failed on a machine: halted' },
   ])
 })

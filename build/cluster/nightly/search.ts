@@ -5,7 +5,7 @@
 // The builder runs such a search within a night, and one on the machines takes a roll-out for each step.
 
 import type { Upload } from '../../refresh/compare.ts'
-import type { HoldWish } from '../../refresh/hold.ts'
+import type { HoldRequest } from '../../refresh/hold.ts'
 import { DAY_MS } from '../../release/time.ts'
 
 export interface Suspect extends Upload {
@@ -57,8 +57,8 @@ function placeOf({ cause }: Pick<Failure, 'cause'>): Place {
   return cause === 'build' || cause === 'rehearsal' ? 'builder' : 'machines'
 }
 
-/** `wishesOf` returns the holds that the findings ask for. */
-export function wishesOf({ verdicts, searches }: Findings): HoldWish[] {
+/** `holdRequestsOf` returns the holds that the findings ask for. */
+export function holdRequestsOf({ verdicts, searches }: Findings): HoldRequest[] {
   const settled = verdicts.flatMap(({ cause, detail, uploads }) =>
     uploads.map(({ source, to }) => ({ source, upTo: to, cause, why: `${to} ${FAILED[cause]}: ${detail}` })),
   )
@@ -103,12 +103,12 @@ export function afterPass(findings: Findings, place: Place, isIn: (suspect: Susp
 }
 
 /**
- * `afterLook` moves a search on whose next release would have no suspect, as when they need those that are left out.
+ * `afterCheck` moves a search on whose next release would have no suspect, as when they need those that are left out.
  * It tries the other half then. Suspects that cannot be parted either way are held together.
  *
  * @param tried the uploads that the next release has
  */
-export function afterLook(findings: Findings, place: Place, tried: readonly Suspect[]): Findings {
+export function afterCheck(findings: Findings, place: Place, tried: readonly Suspect[]): Findings {
   const search = searchAt(findings, place)
   if (search === undefined) return findings
   const { leftOut, aside: _, isFlipped, ...failure } = search

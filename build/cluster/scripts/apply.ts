@@ -15,7 +15,7 @@ export const UNDO_S = 120
 /** cloudinit does not wait for the units' commands, so this is far more than a configuration takes. */
 const CLOUDINIT_S_MAX = 300
 /** meshd notices a new policy within seconds. */
-const POLICY_LOOKS_MAX = 30
+const POLICY_POLLS_MAX = 30
 const UNIT = '/etc/systemd/system/orlop-cluster-undo'
 const WANTS = '/etc/systemd/system/timers.target.d/orlop-cluster-undo.conf'
 const USERDB = '/etc/userdb'
@@ -121,7 +121,7 @@ function awaitPolicy({ closed, open }: Policy): Code {
   const wanted = JSON.stringify({ closed, open: open.map(openingText) })
   const lacks =
     '.firewall // empty | select(.failure or .closed != $wanted.closed or (.closed and (.open | sort) != ($wanted.open | sort))) | .failure // "see orlop cluster ssh NAME meshctl status"'
-  return sh`for look in $(seq ${POLICY_LOOKS_MAX}); do
+  return sh`for look in $(seq ${POLICY_POLLS_MAX}); do
   why=$(meshctl status --json 2> /dev/null | jq -r --argjson wanted ${wanted} ${lacks}) || :
   [ -n "$why" ] || break
   sleep 1

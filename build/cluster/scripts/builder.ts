@@ -40,7 +40,7 @@ export const UNPACK_PROGRAM: Code = sh`for archive in orlop.tar node-linux-*.tar
 done`
 
 /**
- * `equipScript` puts what has arrived in place. The order goes last, and until then the machine counts as no builder.
+ * `equipScript` sets the builder up from what has arrived. Until the order is written, last, it counts as no builder.
  * The keys come as a tar archive on its input, so that no command line has them.
  */
 export function equipScript(order: Order, brings: { program: boolean; keys: boolean }): Script {
@@ -82,6 +82,7 @@ export const FORGET_REPORT: Script = script(
   sh`${curl} -X DELETE ${REPORT_URL} | grep -Eq '"(delete|errorCode":100)'`,
 )
 
+/** `DISMISS` removes the builder from a machine, its keys first. */
 export const DISMISS: Script = script(
   'removing the builder',
   sh`systemctl stop orlop-builder.timer orlop-builder-again.timer ${UNIT}

@@ -97,8 +97,8 @@ function freeCrashMemory(folder: string): Code {
 echo 0 > /sys/kernel/kexec_crash_size || :\n`
 }
 
-/** `jumpScript` has the old system shut down in order, so that its disks are clean if it has to come back. */
-export function jumpScript(folder: string): Script {
+/** `kexecScript` has the old system shut down in order, so that its disks are clean if it has to come back. */
+export function kexecScript(folder: string): Script {
   return script(
     'starting Orlop',
     sh`[ ! -d /run/systemd/system ] || exec systemctl --no-block kexec
@@ -106,7 +106,8 @@ export function jumpScript(folder: string): Script {
   )
 }
 
-export const JUMP: Script = jumpScript(JUMP_FOLDER)
+/** `JUMP` runs kexec from the default folder. */
+export const JUMP: Script = kexecScript(JUMP_FOLDER)
 
 /** Unlike `restart`, this does not start a timer that the installer has stopped. */
 export const PUT_OFF: Script = script(

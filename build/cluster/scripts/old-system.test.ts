@@ -22,14 +22,14 @@ function runWith(folder, programs, { text }, fakes = {}) {
   return spawnSync('/bin/sh', ['-c', text], { env: { PATH: bin }, encoding: 'utf8' })
 }
 
-t.test('the look names each program that is missing', async t => {
+t.test('the probe names each program that is missing', async t => {
   const { unread, lacks } = readFacts(runWith(t.testdir(), ['cat', 'grep', 'head'], LOOK).stdout)
   t.strictSame(Object.keys(unread), ['uname', 'free', 'disks', 'mounts', 'network-links', 'listening'])
   t.match(unread.disks, /^lsblk does not tell its disks \(.*lsblk.*not found\)$/)
   t.ok(lacks.includes('sha256sum') && lacks.includes('tar') && !lacks.includes('cat'))
 })
 
-t.test('the look does without the columns that an old lsblk lacks', async t => {
+t.test('the probe does without the columns that an old lsblk lacks', async t => {
   const lsblk = `case "$*" in *PTUUID*) echo 'unknown column' >&2; exit 1 ;; -J*) ;; *) exit 0 ;; esac
 echo '{"blockdevices": [{"kname": "sda", "type": "disk", "size": "9000000000"}]}'`
   t.match(readFacts(runWith(t.testdir(), ['cat', 'head'], LOOK, { lsblk }).stdout).disks, [{ name: 'sda' }])

@@ -4,7 +4,8 @@
 export const WORK_PLACE = '/var/tmp'
 /** The later ones serve where /var/tmp is full, or forbids programs. */
 export const WORK_PLACES = [WORK_PLACE, '/var/lib', '/root', '/opt', '/tmp']
-export const JUMP_FOLDER = jumpFolderIn(WORK_PLACE)
+/** The default folder for the files of kexec. */
+export const JUMP_FOLDER = kexecFolderIn(WORK_PLACE)
 /** The files of the installation, while Orlop runs from memory. */
 export const JOB_FOLDER = '/run/orlop-cluster'
 export const INSTALL_UNIT = 'orlop-cluster-install.service'
@@ -30,7 +31,7 @@ export const DEPLOY_FOLDER = '/usr/lib/orlop/deploy'
 export const BUILDER_FOLDER = '/var/lib/orlop-builder'
 export const RELEASES_FOLDER = '/var/lib/update-server/releases'
 
-/** `jumpFolderIn` returns our folder in one of `WORK_PLACES`. */
-export function jumpFolderIn(place: string): string {
+/** `kexecFolderIn` returns our folder in one of `WORK_PLACES`. */
+export function kexecFolderIn(place: string): string {
   return `${place}/orlop-jump`
 }

@@ -32,7 +32,7 @@ export class Download {
 
   /** @returns whether any of the URLs had the package */
   async run(urls: string[]): Promise<boolean> {
-    // Two builders must not write to one file. So the part that an earlier attempt left is taken by renaming it,
+    // Two builds must not write to one file. So the part that an earlier attempt left is taken by renaming it,
     // which only one of them can do, and is put back when this attempt does not finish either.
     // If either rename fails, the download only starts from the beginning.
     const kept = this.#cache.path('debs-partial', this.#item.sha256)

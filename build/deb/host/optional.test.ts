@@ -1,4 +1,4 @@
-// runc from `testing`, and `trixie-updates`: through `orlop lock`, a first build, and the builder's look for fixes.
+// runc from `testing`, and `trixie-updates`: through `orlop lock`, a first build, and the builder's check for fixes.
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import t, { type Test } from 'tap'
 import { OFFER, type Offer, startDebian } from '../../../test/lib/deb/archive.ts'
 import { KEY_DATE, makeKey, publish, stanza } from '../../../test/lib/deb/mirror.ts'
 import { startSnapshot } from '../../../test/lib/deb/snapshot.ts'
-import { type LookWish, lookForFixes } from '../../refresh/host/look.ts'
+import { type FixCheckOptions, lookForFixes } from '../../refresh/host/look.ts'
 import { stanzasOf } from '../index.ts'
 import { type Lock, packagesOf } from '../lock.ts'
 import { fetchExtensionOrRefresh, fetchImageOrRefresh } from './fallback.ts'
@@ -43,7 +43,7 @@ async function setUp(t: Test) {
   const lock = async () => (await refreshLock(root, debian)).lock
   await lock()
   const context = () => ({ ...debian, supply: supplyOf(root, debian) })
-  const look = async (wish: LookWish) => {
+  const look = async (wish: FixCheckOptions) => {
     const { contents, changes, warnings } = await lookForFixes(wish, {
       ...debian,
       variant: undefined,

@@ -261,7 +261,7 @@ async function writeExtension(
   })
 }
 
-/** Reads the scripts of the new packages only. The image builder already does the work of the image's scripts. */
+/** Reads the scripts of the new packages only. The image build already does the work of the image's scripts. */
 async function scriptsOf(packages: readonly PackageContents[], context: Context): Promise<Script[]> {
   const debs = await fetchPackages(
     packages.map(contents => contents.package),

@@ -9,7 +9,7 @@ import { type Candidate, candidateFrom, type PackageIndex } from '../../deb/inde
 import type { Lock, LockedPackage } from '../../deb/lock.ts'
 import type { Request } from '../../deb/request.ts'
 import type { Contents } from '../compare.ts'
-import { type HeldLock, type HoldWish, lockHolding } from '../hold.ts'
+import { type HeldLock, type HoldRequest, lockHolding } from '../hold.ts'
 import type { LookContext } from './look.ts'
 
 const GONE_HINT =
@@ -18,7 +18,7 @@ const GONE_HINT =
 /** `holdingFor` returns the `settle` of a `RelockContext`, which also tells what it has held. */
 export function holdingFor(
   baseline: Contents,
-  wishes: readonly HoldWish[],
+  requests: readonly HoldRequest[],
   context: LookContext,
 ): (index: PackageIndex, resolve: () => Lock, request: Request) => Promise<HeldLock> {
   return (index, resolve, { groups }) => {
@@ -27,7 +27,7 @@ export function holdingFor(
     const names = new Set(used.flatMap(group => baseline.lock.groups[group] ?? []))
     return lockHolding(index, resolve, {
       baseline: { ...baseline.lock, packages: baseline.lock.packages.filter(({ name }) => names.has(name)) },
-      wishes,
+      requests,
       metas: Object.values(groups).flatMap(({ wanted, follow }) => (follow.length > 0 ? wanted : [])),
       describe: packages => describe([...packages], baseline, context),
     })

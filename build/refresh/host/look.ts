@@ -26,13 +26,13 @@ import {
   sourceNameOf,
   type Use,
 } from '../compare.ts'
-import { type HeldLock, type Hold, type HoldWish, holdNode } from '../hold.ts'
+import { type HeldLock, type Hold, type HoldRequest, holdNode } from '../hold.ts'
 import { type Change, changeLine } from '../notes.ts'
 import { type Warning, warningsOn, warningsOnLag } from '../warnings.ts'
 import { describe, describeHeld } from './describe.ts'
 import { holdingFor } from './holding.ts'
 
-export interface LookWish {
+export interface FixCheckOptions {
   /** The release to compare with. Without one, that is the lock which came with Orlop. */
   baseline?: Contents | undefined
   /** There is no release yet, so nothing changes, and no version can go down. */
@@ -45,13 +45,15 @@ export interface LookWish {
    * The sources that keep the baseline's version. With a list, even an empty one, so does a source that the mirror has
    * withdrawn or that does not fit the others. Without a list or without a baseline, that is an error.
    */
-  holds?: readonly HoldWish[] | undefined
+  holds?: readonly HoldRequest[] | undefined
   /** Also holds a source whose files the mirror lacks. */
   holdsMissing?: boolean
 }
+/** @deprecated Use `FixCheckOptions`. */
+export type LookWish = FixCheckOptions
 
-/** `Look` is what the next release would be made of. */
-export interface Look {
+/** `FixCheck` is the result of a check for fixes: what the next release would be made of. */
+export interface FixCheck {
   contents: Contents
   changes: Change[]
   notes: string
@@ -59,6 +61,8 @@ export interface Look {
   /** `fix` is what machines lack because of a hold. It is absent for a tool, and for a version that is withdrawn. */
   held?: (Hold & { fix?: Change })[]
 }
+/** @deprecated Use `FixCheck`. */
+export type Look = FixCheck
 
 export interface LookContext {
   root: string
@@ -81,23 +85,23 @@ const OLD_LOCK = "the last release has newer fixes than Orlop's lock; add --refr
  *
  * @throws UserError for a mirror that fails or cannot be verified, and for a version that goes down
  */
-export async function lookForFixes(wish: LookWish, context: LookContext): Promise<Look> {
+export async function lookForFixes(options: FixCheckOptions, context: LookContext): Promise<FixCheck> {
   const { root, extensions, arch = DEFAULT_ARCH } = context
   const variant = context.variant === undefined ? undefined : await readVariant(root, context.variant, arch)
   const use = { variant, extensions }
   const contentsIn = (lock: Lock) => contentsOf(lock, use, (replacingNode(lock.node) ?? pinnedNode()).version)
   const own = async () => contentsIn(await readLock(root, { arch, maySubstitute: true }))
-  const baseline = wish.baseline ?? (await own())
-  if (wish.isLocked) {
+  const baseline = options.baseline ?? (await own())
+  if (options.isLocked) {
     const contents = await own()
     compare(baseline, contents, OLD_LOCK)
     return { contents, changes: [], notes: '', warnings: [] }
   }
 
-  const holding = wish.baseline && wish.holds && holdingFor(wish.baseline, wish.holds, context)
-  const locks = { released: wish.baseline?.lock, own: (await own()).lock }
+  const holding = options.baseline && options.holds && holdingFor(options.baseline, options.holds, context)
+  const locks = { released: options.baseline?.lock, own: (await own()).lock }
   const { lock, lags, holds, offered } = await resolve(use, locks, holding, context)
-  if (lock.date < (wish.dateMin ?? 0))
+  if (lock.date < (options.dateMin ?? 0))
     throw new UserError(
       `the mirror's indexes are of ${timeText(lock.date * 1000)}, and the last release had newer ones`,
       OLD_MIRROR,
@@ -109,11 +113,11 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
   const kept = contentsIn({ ...lock, ...(baseline.lock.node && { node: baseline.lock.node }) })
   // A newer Orlop may bring a Node of its own, which no hold keeps out.
   const heldNode =
-    holding && kept.node === baseline.node ? holdNode(wish.holds!, kept.node, newest.node) : undefined
+    holding && kept.node === baseline.node ? holdNode(options.holds!, kept.node, newest.node) : undefined
   const contents = heldNode === undefined ? newest : kept
   const warnings = [...warningsOn(contents, Date.now()), ...lags.flatMap(warningsOnLag)]
   if (trouble !== undefined) warnings.push({ key: 'node', what: "Node's fixes do not arrive", why: trouble })
-  const before = wish.isFirst ? contents : (wish.baseline ?? withoutLost(baseline, lock, lags))
+  const before = options.isFirst ? contents : (options.baseline ?? withoutLost(baseline, lock, lags))
   try {
     const sources = compare(before, contents, OLD_MIRROR)
     const described = await describe(
@@ -136,16 +140,19 @@ export async function lookForFixes(wish: LookWish, context: LookContext): Promis
         `use a mirror that has ${error.packages[0]!.suite}, or allow the snapshot service`,
       )
     const problem = `the mirror lists ${listPackages(error.packages)}, and lacks the files`
-    if (!holding || !wish.holdsMissing) throw new UserError(problem, HALF_MIRROR)
+    if (!holding || !options.holdsMissing) throw new UserError(problem, HALF_MIRROR)
     const missing = error.packages.map(
-      (item): HoldWish => ({ source: sourceNameOf(item), cause: 'files', why: problem }),
+      (item): HoldRequest => ({ source: sourceNameOf(item), cause: 'files', why: problem }),
     )
-    return await lookForFixes({ ...wish, holds: [...wish.holds!, ...missing], holdsMissing: false }, context)
+    return await lookForFixes(
+      { ...options, holds: [...options.holds!, ...missing], holdsMissing: false },
+      context,
+    )
   }
 }
 
 /** `lookLines` tells a person what has changed, and what may be missing. */
-export function lookLines({ changes, warnings, held = [] }: Look): string[] {
+export function lookLines({ changes, warnings, held = [] }: FixCheck): string[] {
   const holds = held.map(({ source, from, why }) => `${source} is held at ${from}, because ${why}`)
   return [...changes.map(changeLine), ...holds, ...warnings.map(({ what, why }) => `${what}: ${why}`)]
 }

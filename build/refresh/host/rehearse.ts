@@ -25,6 +25,7 @@ import { choosePrograms } from '../../vm/machine/host/programs.ts'
 /** `failed` blames the new release. Trouble of the host is thrown, since a later try may pass. */
 export type Rehearsal = { kind: 'passed' } | { kind: 'skipped' | 'failed'; why: string }
 
+/** `Cast` names the releases of a rehearsal. */
 export interface Cast {
   /** The versions of two releases in the publisher's folder. The new one need not be offered. */
   former: string
@@ -41,7 +42,7 @@ interface Context {
 }
 
 /** `source` has the two releases, and `running` is the root hash of the former one. */
-type Stage = { source: string; running: string } & Pick<Publisher, 'keyring'>
+type Setup = { source: string; running: string } & Pick<Publisher, 'keyring'>
 
 /** The machine's 1 GiB, and QEMU's own. */
 const MEMORY_BYTES_MIN = 1.5 * 2 ** 30
@@ -56,38 +57,40 @@ const CONTAINER = `[ ! -e /usr/bin/docker ] || {
 }`
 
 /** `rehearse` signs a channel of its own for the machine, so that the real one never names an untried release. */
-export async function rehearse(publisher: Publisher, cast: Cast, context: Context): Promise<Rehearsal> {
+export async function rehearse(publisher: Publisher, versions: Cast, context: Context): Promise<Rehearsal> {
   const available = Number(/^MemAvailable: *(\d+)/m.exec(await readFile('/proc/meminfo', 'utf8'))?.[1]) * 1024
   // A unit or a container may have a limit below that, under which the machine would only swap.
   const free = Math.min(available, process.constrainedMemory() || available)
   if (free < MEMORY_BYTES_MIN)
     return { kind: 'skipped', why: `it needs 1.5 GiB of free memory, and had ${(free / 2 ** 30).toFixed(1)}` }
   const { cache, progress, signal } = context
-  const arch = archOf(cast.lock)
-  const tools = await openToolsFor(cast.lock, context)
+  const arch = archOf(versions.lock)
+  const tools = await openToolsFor(versions.lock, context)
   const folderOf = (version: string) => releaseFolder(version, arch)
   const work = cache.partialPath()
   try {
     const source = join(work, 'releases')
-    await mkdir(dirname(join(source, folderOf(cast.next))), { recursive: true })
-    for (const version of [cast.former, cast.next])
+    await mkdir(dirname(join(source, folderOf(versions.next))), { recursive: true })
+    for (const version of [versions.former, versions.next])
       await symlink(resolve(publisher.out, folderOf(version)), join(source, folderOf(version)))
     const { keyring, passphrases } = publisher
     await publishChannels({ out: source, arch, keyring, passphrases }, 'stable', {
       days: 1,
-      add: [cast.next],
+      add: [versions.next],
     })
-    const { base, running } = await writeDisk(work, join(source, folderOf(cast.former)), tools, context)
+    const { base, running } = await writeDisk(work, join(source, folderOf(versions.former)), tools, context)
     await using machine = await Machine.start(
       { name: 'rehearsal', arch, folder: join(work, 'vm'), disk: { base, format: 'raw' }, isIsolated: true },
       { programs: choosePrograms(tools, process.env, arch), cacheFolder: cache.root },
     )
     using _ = onAbort(signal, () => void machine.kill())
-    const task = progress.begin(`Rehearsing the update from ${cast.former} to ${cast.next}`)
-    const verdict = await play(machine, { source, running, keyring, ...cast }, context).catch(async error => {
-      signal?.throwIfAborted()
-      throw new UserError(`the rehearsal was cut off: ${firstLine(error)}`, undefined, { cause: error })
-    })
+    const task = progress.begin(`Rehearsing the update from ${versions.former} to ${versions.next}`)
+    const verdict = await runSteps(machine, { source, running, keyring, ...versions }, context).catch(
+      async error => {
+        signal?.throwIfAborted()
+        throw new UserError(`the rehearsal was cut off: ${firstLine(error)}`, undefined, { cause: error })
+      },
+    )
     task.end(verdict.kind)
     return verdict
   } finally {
@@ -96,16 +99,19 @@ export async function rehearse(publisher: Publisher, cast: Cast, context: Contex
 }
 
 /** `needRehearsal` is the rehearsal of a command that a person or a job has typed. @throws UserError if it fails */
-export async function needRehearsal(publisher: Publisher, cast: Cast, context: Context): Promise<void> {
-  const verdict = await rehearse(publisher, cast, context)
+export async function needRehearsal(publisher: Publisher, versions: Cast, context: Context): Promise<void> {
+  const verdict = await rehearse(publisher, versions, context)
   if (verdict.kind === 'skipped') context.progress.note(`The release was not rehearsed: ${verdict.why}.`)
   if (verdict.kind === 'failed')
-    throw new UserError(`the rehearsal has stopped ${cast.next}: ${verdict.why}`, 'no machine is offered it')
+    throw new UserError(
+      `the rehearsal has stopped ${versions.next}: ${verdict.why}`,
+      'no machine is offered it',
+    )
 }
 
-async function play(
+async function runSteps(
   machine: Machine,
-  { source, running, keyring, former, next, lock }: Cast & Stage,
+  { source, running, keyring, former, next, lock }: Cast & Setup,
   context: Context,
 ): Promise<Rehearsal> {
   const beganAt = performance.now()

@@ -40,27 +40,27 @@ export interface PlannedRelease {
 }
 
 /** Finds all mistakes that can be found before the long work, and opens the keys. @throws UserError */
-export async function planRelease(publisher: Publisher, wish: ReleaseWish): Promise<PlannedRelease> {
+export async function planRelease(publisher: Publisher, options: ReleaseWish): Promise<PlannedRelease> {
   const { passphrases } = publisher
-  const { version, channel } = wish
-  const notes = checkNotes(wish.notes ?? '')
+  const { version, channel } = options
+  const notes = checkNotes(options.notes ?? '')
   const survey = await Survey.take(publisher)
   const { keyring, releases: stored } = survey
   if (survey.revoked.has(version)) throw revokedError(version, survey.revoked.get(version)!)
-  await checkClock(publisher, survey, wish.trustsClock)
+  await checkClock(publisher, survey, options.trustsClock)
   if (channel !== undefined) {
     checkAsked(publisher, survey, channel, { add: [version] })
-    if (!wish.trustsClock) checkNotBehind(survey.stateOf(channel, Date.now()), Date.now())
+    if (!options.trustsClock) checkNotBehind(survey.stateOf(channel, Date.now()), Date.now())
     // Nobody should be asked for a passphrase after minutes of work.
     await keyring.signers(keyring.root.roles.channel, `channel ${channel}`, passphrases)
   }
   const existing = stored.find(({ release }) => release.version === version)
-  if (existing !== undefined && wish.notes !== undefined && notes !== existing.release.notes)
+  if (existing !== undefined && options.notes !== undefined && notes !== existing.release.notes)
     publisher.note?.(`the notes are ignored: release ${version} exists, and a version never changes`)
-  if (existing === undefined && !wish.allowsOlder) checkNewest(version, stored)
+  if (existing === undefined && !options.allowsOlder) checkNewest(version, stored)
   const below = stored.filter(({ release }) => compareVersions(release.version, version) < 0)
   const lowest = Math.max(0, ...below.map(({ release }) => release.rollbackIndex))
-  const rollbackIndex = existing?.release.rollbackIndex ?? wish.rollbackIndex ?? lowest
+  const rollbackIndex = existing?.release.rollbackIndex ?? options.rollbackIndex ?? lowest
   if (rollbackIndex < lowest)
     throw new UserError(
       `a release below ${version} has the rollback index ${lowest}, and machines never go below it again`,

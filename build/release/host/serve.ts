@@ -31,7 +31,7 @@ export interface ServedFolder {
 const CLOSE_MS = 1000
 
 /**
- * Serves the static files of a release folder, as any web server with ranges would. It is meant for trials and tests.
+ * Serves the static files of a release folder, as any web server with ranges would. It is meant for experiments and tests.
  */
 export async function serveFolder(folder: string, options: ServeOptions = {}): Promise<ServedFolder> {
   const server = createServer({

@@ -20,7 +20,7 @@ const NAME_LENGTH_MAX = 100
 /** A `Date` holds no later time. */
 const NUMBER_MAX = 8.64e15
 
-class Damage extends Error {}
+class InvalidReport extends Error {}
 
 /**
  * `decodeReport` returns undefined for a value that is absent, damaged or of a newer format. It cuts texts that are too
@@ -31,7 +31,7 @@ export function decodeReport(text: string | undefined): Report | undefined {
   try {
     return reportOf(JSON.parse(text))
   } catch (error) {
-    if (error instanceof Damage || error instanceof SyntaxError) return undefined
+    if (error instanceof InvalidReport || error instanceof SyntaxError) return undefined
     throw error
   }
 }
@@ -52,7 +52,7 @@ function reportOf(value: unknown): Report {
     memory,
   } = fieldsOf(value)
   const { shortWindow } = fieldsOf(value)
-  if (format !== 1 || (hasRun !== undefined && hasRun !== true)) throw new Damage()
+  if (format !== 1 || (hasRun !== undefined && hasRun !== true)) throw new InvalidReport()
   return {
     format,
     builder: nameOf(builder),
@@ -72,7 +72,7 @@ function reportOf(value: unknown): Report {
 
 function runningOf(value: unknown): NonNullable<Report['running']> {
   const { step, since } = fieldsOf(value)
-  if (!STEPS.includes(step as Step)) throw new Damage()
+  if (!STEPS.includes(step as Step)) throw new InvalidReport()
   return { step: step as Step, since: numberOf(since) }
 }
 
@@ -98,7 +98,7 @@ function releaseOf(value: unknown): NonNullable<Report['release']> {
 function fixOf(value: unknown): Fix {
   const { source, from, to, cves, cveCount, since, freedAt, release } = fieldsOf(value)
   const named = listOf(cves, CVES_MAX).map(nameOf)
-  if (!Number.isInteger(cveCount) || numberOf(cveCount) < named.length) throw new Damage()
+  if (!Number.isInteger(cveCount) || numberOf(cveCount) < named.length) throw new InvalidReport()
   return {
     source: nameOf(source),
     from: nameOf(from),
@@ -126,27 +126,28 @@ function heldOf(value: unknown): Held {
 /** The memory is shown to nobody, so its texts stay as they are. */
 function memoryOf(value: unknown): Record<string, string> {
   const memory = fieldsOf(value)
-  if (Object.values(memory).some(text => typeof text !== 'string')) throw new Damage()
+  if (Object.values(memory).some(text => typeof text !== 'string')) throw new InvalidReport()
   return memory as Record<string, string>
 }
 
 function fieldsOf(value: unknown): Record<string, unknown> {
-  if (!isObject(value)) throw new Damage()
+  if (!isObject(value)) throw new InvalidReport()
   return value
 }
 
 function listOf(value: unknown, lengthMax: number): unknown[] {
-  if (!Array.isArray(value) || value.length > lengthMax) throw new Damage()
+  if (!Array.isArray(value) || value.length > lengthMax) throw new InvalidReport()
   return value
 }
 
 function numberOf(value: unknown): number {
-  if (typeof value !== 'number' || value < 0 || value > NUMBER_MAX) throw new Damage()
+  if (typeof value !== 'number' || value < 0 || value > NUMBER_MAX) throw new InvalidReport()
   return value
 }
 
 function versionOf(value: unknown): string {
-  if (typeof value !== 'string' || value.length > NAME_LENGTH_MAX || !VERSION.test(value)) throw new Damage()
+  if (typeof value !== 'string' || value.length > NAME_LENGTH_MAX || !VERSION.test(value))
+    throw new InvalidReport()
   return value
 }
 
@@ -155,6 +156,6 @@ function nameOf(value: unknown): string {
 }
 
 function lineOf(value: unknown, lengthMax = WHY_LENGTH_MAX): string {
-  if (typeof value !== 'string') throw new Damage()
+  if (typeof value !== 'string') throw new InvalidReport()
   return printable(value.length > lengthMax ? `${value.slice(0, lengthMax - 1)}…` : value).toWellFormed()
 }

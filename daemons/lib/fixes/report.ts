@@ -18,7 +18,7 @@ export interface Fix {
   /** The first of the CVEs that its changelog names, which is not proof that they are fixed. The kernel's are only counted. */
   cves: string[]
   cveCount: number
-  /** When the builder first saw it, or would have if it had been able to look. */
+  /** When the builder first saw it, or would have if it had been able to check. */
   since: number
   /** When a hold of its source ended. It is overdue only by its wait since then. */
   freedAt?: number
@@ -46,6 +46,7 @@ export interface Held {
   since: number
 }
 
+/** `look` is the check for fixes. */
 export type Step = 'sign' | 'look' | 'build' | 'rehearse' | 'offer'
 
 export interface Report {

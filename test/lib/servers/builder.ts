@@ -6,8 +6,8 @@ import type { Test } from 'tap'
 import type { Report } from '#lib/fixes/report.ts'
 import { silent } from '#lib/progress.ts'
 import { Releases } from '../../../build/cluster/host/releases.ts'
-import type { Fleet } from '../../../build/cluster/nightly/decide.ts'
-import { type Outcome, runNight, type Works } from '../../../build/cluster/nightly/host/night.ts'
+import type { GroupStatus } from '../../../build/cluster/nightly/decide.ts'
+import { type NightlyIo, type Outcome, runNight } from '../../../build/cluster/nightly/host/night.ts'
 import type { Order } from '../../../build/cluster/order.ts'
 import type { Cast, Rehearsal } from '../../../build/refresh/host/rehearse.ts'
 import { openKeys } from '../../../build/release/host/keeper.ts'
@@ -38,7 +38,7 @@ export class Builder {
   readonly stop = new AbortController()
   /** The roll-outs that it has started. */
   readonly targets: string[] = []
-  fleet: Fleet = { running: [], rollout: undefined }
+  fleet: GroupStatus = { running: [], rollout: undefined }
   report: Report | undefined
   verdict: Rehearsal = { kind: 'passed' }
   judge = async (_: Cast): Promise<Rehearsal> => this.verdict
@@ -71,7 +71,7 @@ export class Builder {
           }
         },
       })
-    const works: Works = {
+    const works: NightlyIo = {
       releases: traced(this.releases),
       signal: this.stop.signal,
       note: () => {},

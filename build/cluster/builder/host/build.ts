@@ -45,7 +45,7 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
     cache,
     progress,
   }
-  const look = 'contents' in job.packages ? job.packages : await lookForFixes(job.packages, where)
+  const check = 'contents' in job.packages ? job.packages : await lookForFixes(job.packages, where)
   const keys = resolve('keys')
   const findings = new Findings()
   const isLocked = 'isLocked' in job.packages && job.packages.isLocked
@@ -56,7 +56,7 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
     keys,
     quick: job.isQuick,
     mayRefresh: false,
-    lock: look.contents.lock,
+    lock: check.contents.lock,
     tolerate: isLocked ? undefined : findings.tolerate,
   }
   const prepare = async (version: string, lock = common.lock) => {
@@ -68,12 +68,12 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
   }
   const at = (name: string) => join(job.out, name)
   const finish = (slot?: Parts['slot']) =>
-    writeFile(at(PARTS_FILE), JSON.stringify({ look, slot, warnings: findings.warnings() }))
+    writeFile(at(PARTS_FILE), JSON.stringify({ look: check, slot, warnings: findings.warnings() }))
   await rm(job.out, { recursive: true, force: true })
   await mkdir(job.out, { recursive: true })
   if (job.isLookOnly) return await finish()
   const { last } = job
-  const lock = last && lockOfSame(look.contents, last.contents)
+  const lock = last && lockOfSame(check.contents, last.contents)
   if (lock !== undefined && (await prepare(last!.version, lock)).system === last!.system)
     return await finish()
 
@@ -86,7 +86,7 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
     await writeFile(at('vmlinuz'), readContent(slot.vmlinuz))
     await writeFile(at('initrd'), readContent(slot.initrd))
     for (const { extension, path } of extensions) await copyFile(path, at(`${extension.name}.ext`))
-    await writeKit(job.out, built)
+    await writeInstallerFiles(job.out, built)
     await writeTools(at('tools.tar'), prepared)
   } else await writeDisc(at(DISC_FILE), built, job.discKeys)
   await rm(at('disk'), { recursive: true })
@@ -95,7 +95,7 @@ export async function buildParts(job: Job, progress: Progress): Promise<void> {
   await finish({ system, variant, words, dataSize, verity, extensions: extensions.map(one => one.extension) })
 }
 
-async function writeKit(out: string, { parts, context }: Built): Promise<void> {
+async function writeInstallerFiles(out: string, { parts, context }: Built): Promise<void> {
   // The disc names the file in its list in the same way, so one file serves both.
   const install = join(out, `orlop-${parts.slot.version}.install.zst`)
   const pieces = await writeInstallFile(install, parts, context)

@@ -13,8 +13,8 @@ const CACHE_BYTES_MAX = 2.5e9
 const UNSYNCED_FILE = 'unsynced'
 const SYNC_MS_MAX = 600_000
 
-/** `Kept` says which downloads a prune leaves alone. */
-export type Kept = Pick<PruneRequest, 'keepsDownloads' | 'keptDownloads'>
+/** `KeptDownloads` says which downloads a prune leaves alone. */
+export type KeptDownloads = Pick<PruneRequest, 'keepsDownloads' | 'keptDownloads'>
 
 /**
  * `withCache` keeps the builder's cache bounded and sound. The cache syncs its downloads but not the files in its folders,
@@ -22,7 +22,7 @@ export type Kept = Pick<PruneRequest, 'keepsDownloads' | 'keptDownloads'>
  */
 export async function withCache<T>(
   use: (cache: Cache) => Promise<T>,
-  kept?: () => Promise<Kept>,
+  kept?: () => Promise<KeptDownloads>,
 ): Promise<T> {
   const root = defaultCacheFolder()
   const mark = join(root, UNSYNCED_FILE)

@@ -3,24 +3,24 @@
 import { UserError } from '#lib/errors.ts'
 import { compareVersions } from '../../../../update-engine/release/version.ts'
 import { type Contents, inputsOf, uploadsIn } from '../../../refresh/compare.ts'
-import { type Hold, type HoldWish, ownersWishes } from '../../../refresh/hold.ts'
-import type { Look } from '../../../refresh/host/look.ts'
+import { type Hold, type HoldRequest, ownersRequests } from '../../../refresh/hold.ts'
+import type { FixCheck } from '../../../refresh/host/look.ts'
 import type { Change } from '../../../refresh/notes.ts'
 import type { Releases } from '../../host/releases.ts'
 import { type Order, recipeOf } from '../../order.ts'
 import { commonVersion } from '../../versions.ts'
-import { baselineOf, bounded, type Fleet, type Memory } from '../decide.ts'
+import { baselineOf, bounded, type GroupStatus, type Memory } from '../decide.ts'
 import { ownersHolds } from '../held.ts'
 import { afterRetry, findingsIn, hasMoved, retryOf, type Stop, stopOf } from '../recall.ts'
 import {
+  afterCheck,
   afterFailure,
-  afterLook,
   afterPass,
   type Failure,
   type Findings,
+  holdRequestsOf,
   type Suspect,
   searchAt,
-  wishesOf,
   withoutLapsed,
 } from '../search.ts'
 
@@ -37,7 +37,7 @@ export class Holds {
   /** The contents of the release that most machines run. */
   #proven: Contents | undefined
   /** The release that the machines run, if the newer ones have an upload that must not reach them. */
-  #retreat: string | undefined
+  #fallback: string | undefined
   /** A failure with a new Orlop or folder. It counts against its uploads only if a release without them passes. */
   #unconfirmed: { failure: Failure; inputs: string; line: string } | undefined
   /** A person wants a halted release again, which needs another version, since machines try none twice. */
@@ -50,11 +50,11 @@ export class Holds {
     this.#note = note
   }
 
-  get wishes(): HoldWish[] {
+  get requests(): HoldRequest[] {
     const { cause = 'build', uploads = [] } = this.#unconfirmed?.failure ?? {}
     const why = 'the new Orlop or folder is tried alone first'
     const control = uploads.map(({ source }) => ({ source, cause, why }))
-    return [...ownersWishes(this.#order.hold), ...wishesOf(this.#findings), ...control]
+    return [...ownersRequests(this.#order.hold), ...holdRequestsOf(this.#findings), ...control]
   }
 
   /** Whether the next release has another Orlop or folder than the newest. */
@@ -64,16 +64,20 @@ export class Holds {
   }
 
   /** Takes in what has happened since the last run: on the machines, and by a person's command. */
-  async learn(fleet: Fleet, here: readonly string[], releases: Pick<Releases, 'contentsOf'>): Promise<void> {
+  async learn(
+    group: GroupStatus,
+    here: readonly string[],
+    releases: Pick<Releases, 'contentsOf'>,
+  ): Promise<void> {
     const memory = this.#memory
     if (!this.hasNewRecipe) memory.recipe = recipeOf(this.#order)
     // `apply` also sends a new order for a window or a hold, which are no part of the system.
     if (this.#order.retry === 'none' && !this.hasNewRecipe) memory.stamp = this.#order.stamp
-    const stop = stopOf(fleet, here, memory)
+    const stop = stopOf(group, here, memory)
     if (stop !== undefined && stop.mark !== memory.stop) {
       const good = baselineOf(
         here.filter(one => one !== stop.release && !this.isStopped(one)),
-        fleet,
+        group,
       )
       this.#learnStop(stop, good, await releases.contentsOf(good), await releases.contentsOf(stop.release))
       // A release that was made before the stop has the same bad part.
@@ -84,14 +88,14 @@ export class Holds {
     this.#findings = afterRetry(this.#findings, retry)
     memory.retried = this.#order.stamp
     if (retry !== 'none' || this.hasNewRecipe) delete memory.blocked
-    this.needsNewVersion = retry === 'all' && fleet.rollout?.state === 'halted'
+    this.needsNewVersion = retry === 'all' && group.rollout?.state === 'halted'
     // A person has rolled it out again, or the update server has found that its machines were only silent.
-    if (stop === undefined && fleet.rollout !== undefined && this.isStopped(fleet.rollout.version)) {
+    if (stop === undefined && group.rollout !== undefined && this.isStopped(group.rollout.version)) {
       delete memory.stopped
       delete memory.blocked
     }
     if (this.#findings.verdicts.length + this.#findings.searches.length === 0) return
-    const usual = stop === undefined ? commonVersion(fleet.running) : this.baselineOf(here, fleet, false)
+    const usual = stop === undefined ? commonVersion(group.running) : this.baselineOf(here, group, false)
     const proven = await releases.contentsOf(usual && this.isStopped(usual) ? undefined : usual)
     const isProven = (upload: Suspect) => proven !== undefined && hasMoved(proven, upload)
     this.#proven = proven
@@ -99,13 +103,13 @@ export class Holds {
   }
 
   /** Returns the release that the next one follows. A new update server does not know which one was stopped. */
-  baselineOf(here: readonly string[], fleet: Fleet, takesPending = true): string | undefined {
+  baselineOf(here: readonly string[], group: GroupStatus, takesPending = true): string | undefined {
     const { pending } = this.#memory
     if (takesPending && pending !== undefined && here.includes(pending)) return pending
-    if (this.#retreat !== undefined) return this.#retreat
+    if (this.#fallback !== undefined) return this.#fallback
     return baselineOf(
       here.filter(one => one !== pending && !this.isStopped(one)),
-      fleet,
+      group,
     )
   }
 
@@ -118,13 +122,13 @@ export class Holds {
   }
 
   /** Whether a roll-out has stopped since `learn`, so that the run's release may have the bad part too. */
-  hasNewStop(fleet: Fleet, offered: readonly string[]): boolean {
-    const stop = stopOf(fleet, offered, this.#memory)
+  hasNewStop(group: GroupStatus, offered: readonly string[]): boolean {
+    const stop = stopOf(group, offered, this.#memory)
     return stop !== undefined && stop.mark !== this.#memory.stop
   }
 
   /** Names the packages, the Node and the order of a release. */
-  inputsOf({ contents }: Look): string {
+  inputsOf({ contents }: FixCheck): string {
     return `${inputsOf(contents)} ${this.#order.stamp}`
   }
 
@@ -132,22 +136,22 @@ export class Holds {
    * Whether the next release must follow the one that the machines run. That is so if a release that waits for its window
    * has an upload which Debian has since withdrawn, or the owner holds.
    */
-  async retreats(
-    look: Look,
+  async fallsBack(
+    check: FixCheck,
     baseline: string | undefined,
-    { running }: Fleet,
+    { running }: GroupStatus,
     releases: Pick<Releases, 'contentsOf'>,
   ): Promise<boolean> {
-    const unwanted = this.holdsOf(look).filter(({ cause }) => cause === 'withdrawn' || cause === 'owner')
+    const unwanted = this.holdsOf(check).filter(({ cause }) => cause === 'withdrawn' || cause === 'owner')
     const highest = running.toSorted(compareVersions).at(-1)
     if (unwanted.length === 0 || highest === undefined || baseline === undefined) return false
-    if (this.#retreat !== undefined || compareVersions(highest, baseline) >= 0 || this.isStopped(highest))
+    if (this.#fallback !== undefined || compareVersions(highest, baseline) >= 0 || this.isStopped(highest))
       return false
     const theirs = await releases.contentsOf(highest)
-    const coming = theirs === undefined ? [] : uploadsIn(look.contents, theirs)
+    const coming = theirs === undefined ? [] : uploadsIn(check.contents, theirs)
     if (!coming.some(({ source, isTool }) => !isTool && unwanted.some(one => one.source === source)))
       return false
-    this.#retreat = highest
+    this.#fallback = highest
     delete this.#memory.pending
     return true
   }
@@ -156,25 +160,25 @@ export class Holds {
   get isDue(): boolean {
     return (
       this.#memory.stamp !== this.#order.stamp ||
-      (this.#retreat !== undefined && this.#memory.pending === undefined)
+      (this.#fallback !== undefined && this.#memory.pending === undefined)
     )
   }
 
-  /** Returns what a look has held, and the owner's holds that keep nothing out yet. */
-  holdsOf({ held = [], contents }: Look): Hold[] {
+  /** Returns what a check for fixes has held, and the owner's holds that keep nothing out yet. */
+  holdsOf({ held = [], contents }: FixCheck): Hold[] {
     const idle = ownersHolds(this.#order.hold, contents).filter(
       ({ source }) => !held.some(one => one.source === source),
     )
     return [...held, ...idle]
   }
 
-  /** Whether the look would teach a search nothing, so that other holds are tried. */
-  reconsiders({ contents, changes }: Look): boolean {
+  /** Whether a release of these packages would teach a search nothing, so that other holds are tried. */
+  reconsiders({ contents, changes }: FixCheck): boolean {
     const before = this.#findings
     if (this.#unconfirmed !== undefined) return false
-    if (searchAt(before, 'builder') !== undefined) this.#findings = afterLook(before, 'builder', changes)
+    if (searchAt(before, 'builder') !== undefined) this.#findings = afterCheck(before, 'builder', changes)
     else if (this.#proven !== undefined)
-      this.#findings = afterLook(before, 'machines', uploadsIn(contents, this.#proven))
+      this.#findings = afterCheck(before, 'machines', uploadsIn(contents, this.#proven))
     return JSON.stringify(before) !== this.#memory.findings
   }
 
@@ -184,8 +188,8 @@ export class Holds {
    * @param failed undefined if it has passed
    * @throws UserError for a failure that no hold can mend
    */
-  goesOn(look: Look, baseline: Contents | undefined, failed: Failed | undefined): boolean {
-    const uploads = baseline === undefined ? [] : suspectsIn(look, baseline)
+  goesOn(check: FixCheck, baseline: Contents | undefined, failed: Failed | undefined): boolean {
+    const uploads = baseline === undefined ? [] : suspectsIn(check, baseline)
     const [findings, unconfirmed] = [this.#findings, this.#unconfirmed]
     this.#unconfirmed = undefined
     if (failed === undefined) {
@@ -196,7 +200,7 @@ export class Holds {
       return unconfirmed !== undefined || searchAt(findings, 'builder') !== undefined
     }
     const failure = { ...failed, at: Date.now(), uploads }
-    const own = { failure, inputs: this.inputsOf(look), line: lineOf(failed, look) }
+    const own = { failure, inputs: this.inputsOf(check), line: lineOf(failed, check) }
     const next = afterFailure(findings, failure)
     if (unconfirmed !== undefined || next === undefined) {
       const { inputs, line } = unconfirmed ?? own
@@ -239,7 +243,7 @@ export class Holds {
   }
 }
 
-function suspectsIn({ contents, changes }: Look, baseline: Contents): Suspect[] {
+function suspectsIn({ contents, changes }: FixCheck, baseline: Contents): Suspect[] {
   return uploadsIn(contents, baseline).map(one => ({ ...one, cveCount: cveCountOf(one.source, changes) }))
 }
 
@@ -247,7 +251,7 @@ function cveCountOf(source: string, changes: readonly Change[]): number {
   return changes.find(one => one.source === source)?.cveCount ?? 0
 }
 
-function lineOf({ cause, detail }: Failed, { changes }: Look): string {
+function lineOf({ cause, detail }: Failed, { changes }: FixCheck): string {
   const sources = changes.map(({ source }) => source).join(', ')
   const what = cause === 'build' ? 'the build has failed' : 'the rehearsal has stopped the new release'
   return bounded(`${what}: ${detail}${sources && `. It changes ${sources}`}`)

@@ -9,10 +9,10 @@ import t from 'tap'
 import { silent } from '#lib/progress.ts'
 import { reportWith } from '../../../../test/lib/fixes.ts'
 import { Builder, openPlace } from '../../../../test/lib/servers/builder.ts'
-import { keptFor, worksFor } from './works.ts'
+import { downloadsToKeep, worksFor } from './works.ts'
 
 /** @param answer returns the status and the body for a path */
-async function worksWith(t, answer) {
+async function ioWith(t, answer) {
   const requests = []
   const server = createServer(async (request, response) => {
     requests.push(
@@ -25,16 +25,16 @@ async function worksWith(t, answer) {
   await once(server, 'listening')
   const url = `http://127.0.0.1:${server.address().port}`
   const tokenFile = join(t.testdir({ token: 'Authorization: Bearer secret\n' }), 'token')
-  return { requests, works: worksFor({ id: '', server: url, etcd: url }, { progress: silent, tokenFile }) }
+  return { requests, io: worksFor({ id: '', server: url, etcd: url }, { progress: silent, tokenFile }) }
 }
 
 t.test('the run asks for all machines, and sets a target as a person would', async t => {
   const rollout = { version: '1.0.1', state: 'paused' }
   const machines = [{ version: '1.0.0' }, { version: '../x' }, { version: '1.0.1' }]
-  const { works, requests } = await worksWith(t, () => [200, { rollout, machines }])
-  t.strictSame(await works.fleet(), { rollout, running: ['1.0.0', '1.0.1'] })
-  await works.rollOut('1.0.2')
-  await works.readReport()
+  const { io, requests } = await ioWith(t, () => [200, { rollout, machines }])
+  t.strictSame(await io.fleet(), { rollout, running: ['1.0.0', '1.0.1'] })
+  await io.rollOut('1.0.2')
+  await io.readReport()
   t.match(requests.pop(), /^GET \/v2\/keys\/\S+\?quorum=true /)
   t.strictSame(requests, [
     'GET /api/v1/groups/stable Bearer secret',
@@ -49,17 +49,17 @@ for (const [name, refusal] of Object.entries({
 }))
   t.test(`${name} is no answer`, async t => {
     let refused = ''
-    const { works } = await worksWith(t, path => (path.includes(refused) ? refusal : [200, { machines: [] }]))
-    for (refused of ['groups', 'machines']) await t.rejects(works.fleet(), /the update server refuses/)
+    const { io } = await ioWith(t, path => (path.includes(refused) ? refusal : [200, { machines: [] }]))
+    for (refused of ['groups', 'machines']) await t.rejects(io.fleet(), /the update server refuses/)
     refused = ''
-    await t.rejects(works.rollOut('1.0.2'), /the update server refuses/)
-    await t.rejects(works.readReport(), /etcd refuses/)
-    await t.rejects(works.writeReport(reportWith()), /etcd refuses/)
+    await t.rejects(io.rollOut('1.0.2'), /the update server refuses/)
+    await t.rejects(io.readReport(), /etcd refuses/)
+    await t.rejects(io.writeReport(reportWith()), /etcd refuses/)
   })
 
 t.test('only a key that etcd lacks is a first run', async t => {
-  const { works } = await worksWith(t, () => [404, { errorCode: 100 }])
-  t.equal(await works.readReport(), undefined)
+  const { io } = await ioWith(t, () => [404, { errorCode: 100 }])
+  t.equal(await io.readReport(), undefined)
 })
 
 t.test('the packages of each release stay in the cache, and all do if a release cannot be read', async t => {
@@ -78,7 +78,7 @@ t.test('the packages of each release stay in the cache, and all do if a release 
   process.chdir(path)
   t.teardown(() => process.chdir(before))
   const order = { id: '', keys: place.keys, releases: path }
-  t.strictSame([await keptFor(order, silent), hashes.size], [{ keptDownloads: hashes }, 6])
+  t.strictSame([await downloadsToKeep(order, silent), hashes.size], [{ keptDownloads: hashes }, 6])
   await writeFile(join(path, 'release/amd64', version, 'contents.json'), '{')
-  t.strictSame(await keptFor(order, silent), { keepsDownloads: true })
+  t.strictSame(await downloadsToKeep(order, silent), { keepsDownloads: true })
 })

@@ -19,8 +19,8 @@ import { builderHere } from '../../host/builders.ts'
 import { CHANNEL, Releases } from '../../host/releases.ts'
 import type { Order } from '../../order.ts'
 import { jsonOf } from '../../script.ts'
-import type { Kept } from './cache.ts'
-import type { Works } from './night.ts'
+import type { KeptDownloads } from './cache.ts'
+import type { NightlyIo } from './night.ts'
 
 /** The builder has the lowest priority, and may wait for the processor between request and answer. */
 const ANSWER_MS_MAX = 120_000
@@ -28,7 +28,7 @@ const TRIES_MAX = 5
 const PAUSE_MS = 3_000
 const MACHINES_MAX = 1000
 
-interface Place {
+interface NightlyContext {
   cache: Cache
   progress: Progress
   signal: AbortSignal
@@ -37,10 +37,10 @@ interface Place {
 }
 
 /**
- * `keptFor` keeps the packages of the releases that are here. Mirrors drop a version once it is superseded, which is just
+ * `downloadsToKeep` keeps the packages of the releases that are here. Mirrors drop a version once it is superseded, which is just
  * when a hold needs it. If the releases cannot be read, all downloads stay.
  */
-export async function keptFor(order: Order, progress: Progress): Promise<Kept> {
+export async function downloadsToKeep(order: Order, progress: Progress): Promise<KeptDownloads> {
   const releases = releasesOf(order, progress)
   try {
     const all = await Promise.all((await releases.versions()).map(version => releases.contentsOf(version)))
@@ -63,8 +63,8 @@ function releasesOf(order: Order, progress: Progress): Releases {
   return new Releases(plan, new Passphrases(undefined, undefined), progress, places)
 }
 
-/** `worksFor` builds in the current folder, which has the cluster's files. */
-export function worksFor(order: Order, { cache, progress, signal, tokenFile }: Place): Works {
+/** `worksFor` returns the I/O of a real run. It builds in the current folder, which has the cluster's files. */
+export function worksFor(order: Order, { cache, progress, signal, tokenFile }: NightlyContext): NightlyIo {
   const folder = resolve()
   const releases = releasesOf(order, progress)
   const server = async <T extends object>(path: string, body?: object): Promise<T> => {
@@ -80,7 +80,8 @@ export function worksFor(order: Order, { cache, progress, signal, tokenFile }: P
     releases,
     signal,
     builder: builderHere({ folder, progress, signal }),
-    rehearse: async cast => await rehearse(await releases.unlock(), cast, { root, cache, progress, signal }),
+    rehearse: async versions =>
+      await rehearse(await releases.unlock(), versions, { root, cache, progress, signal }),
     async fleet() {
       const { rollout } = await server<Group>(`groups/${CHANNEL}`)
       const { machines } = await server<MachineList>(`machines?group=${CHANNEL}&limit=${MACHINES_MAX}`)
@@ -105,7 +106,7 @@ export function worksFor(order: Order, { cache, progress, signal, tokenFile }: P
       return bavail * bsize
     },
     async emptyCache() {
-      await pruneCache(cache, { bytesMax: 0, holders: [], ...(await keptFor(order, progress)) })
+      await pruneCache(cache, { bytesMax: 0, holders: [], ...(await downloadsToKeep(order, progress)) })
     },
     note: line => progress.note(line),
   }

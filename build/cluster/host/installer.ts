@@ -1,4 +1,4 @@
-// The folder that a release has beside those that machines read: its `KIT_FILES`, and two records of its build.
+// The folder that a release has beside those that machines read: the installer's files, and two records of its build.
 
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,26 +12,26 @@ const SYSTEM_FILE = 'system'
 /** A build that finds the same system compresses nothing, and so would not learn again that a slot is nearly full. */
 const WARNINGS_FILE = 'warnings.json'
 
-/** `keepKit` fills the folder. @param at returns the path of one of the builder's parts */
-export async function keepKit(
-  kit: string,
+/** `saveInstallerFiles` fills the folder. @param at returns the path of one of the parts of a build */
+export async function saveInstallerFiles(
+  folder: string,
   at: (name: string) => string,
   system: string,
   warnings: readonly Warning[],
 ): Promise<void> {
-  await mkdir(kit, { recursive: true })
-  for (const name of KIT_FILES) await replaceFile(join(kit, name), await readFile(at(name)))
-  if (warnings.length > 0) await replaceFile(join(kit, WARNINGS_FILE), JSON.stringify(warnings))
-  await replaceFile(join(kit, SYSTEM_FILE), system)
+  await mkdir(folder, { recursive: true })
+  for (const name of KIT_FILES) await replaceFile(join(folder, name), await readFile(at(name)))
+  if (warnings.length > 0) await replaceFile(join(folder, WARNINGS_FILE), JSON.stringify(warnings))
+  await replaceFile(join(folder, SYSTEM_FILE), system)
 }
 
 /** `systemIn` returns the hash of the release's system. */
-export function systemIn(kit: string): Promise<string> {
-  return readFile(join(kit, SYSTEM_FILE), 'utf8')
+export function systemIn(folder: string): Promise<string> {
+  return readFile(join(folder, SYSTEM_FILE), 'utf8')
 }
 
 /** `withKeptWarnings` adds the warnings of the release's own build to those of a later one that found the same system. */
-export async function withKeptWarnings(kit: string, fresh: readonly Warning[]): Promise<Warning[]> {
-  const kept: Warning[] = JSON.parse((await readIfThere(join(kit, WARNINGS_FILE)))?.toString() ?? '[]')
+export async function withKeptWarnings(folder: string, fresh: readonly Warning[]): Promise<Warning[]> {
+  const kept: Warning[] = JSON.parse((await readIfThere(join(folder, WARNINGS_FILE)))?.toString() ?? '[]')
   return [...fresh, ...kept.filter(({ key }) => !fresh.some(one => one.key === key))]
 }

@@ -1,5 +1,5 @@
-/** `Stall` aborts work that makes no progress for a time. Work that goes on has no deadline. */
-export class Stall {
+/** `Watchdog` aborts work that makes no progress for a time. Work that goes on has no deadline. */
+export class Watchdog {
   readonly #controller = new AbortController()
   readonly signal = this.#controller.signal
   readonly #beganAt = performance.now()
@@ -12,7 +12,7 @@ export class Stall {
   }
 
   /** Notes some progress. */
-  readonly putOff = (): void => void this.#timer?.refresh()
+  readonly reset = (): void => void this.#timer?.refresh()
 
   /** Returns the end of a sentence that begins with the name of the work. */
   describe(): string {
