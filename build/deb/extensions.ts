@@ -68,7 +68,7 @@ function resolveExtension(
   const label = recipePath(name)
   const root = request.groups.root as GroupRequest
   const inImage = new Set(packagesOf(lock, 'root').map(item => item.name))
-  const had = extension.wanted.filter(wish => inImage.has(wish) && !ONCE_EXTENSIONS.test(wish))
+  const had = extension.wanted.filter(name => inImage.has(name) && !ONCE_EXTENSIONS.test(name))
   // A recipe stays valid when some of its packages move into the image.
   if (had.length > 0 && had.length === extension.wanted.length)
     throw new UserError(`${label}: the image has ${had.join(', ')} already`, 'leave it out of "packages"')

@@ -89,8 +89,8 @@ export async function prepareParts(
         whole: signal =>
           unpackPackages(firmwareOf(lock), debs, { ...context, xz, title: 'firmware', signal }),
       })
-      const wish = { modules: prepared.modules, variant: inputs.variant }
-      const firmware = await prepareFirmware(whole, wish, { ...context, signal })
+      const selection = { modules: prepared.modules, variant: inputs.variant }
+      const firmware = await prepareFirmware(whole, selection, { ...context, signal })
       return { packages, busybox, firmware, ...prepared }
     },
   })

@@ -1,6 +1,6 @@
 import { compareVersions } from '../../update-engine/release/version.ts'
 
-const TRIAL = /(?:^|[-.])dev\.\d{6}\.\d{1,6}$/
+const DEV_VERSION = /(?:^|[-.])dev\.\d{6}\.\d{1,6}$/
 
 /**
  * Returns a version for a trial release. It is above `base` and every earlier one, so that machines take it, and
@@ -18,13 +18,13 @@ export function trialVersion(base: string, nowMs: number): string {
 
 /** The version that the next trial release has to be above: that of the checkout, or a higher one that was released. */
 export function trialBase(own: string, released: readonly string[]): string {
-  return [own, ...released.filter(version => !TRIAL.test(version))].sort(compareVersions).at(-1)!
+  return [own, ...released.filter(version => !DEV_VERSION.test(version))].sort(compareVersions).at(-1)!
 }
 
 /** Returns the trial versions that are no longer needed: all but the latest `keep`. */
 export function oldTrials(versions: readonly string[], keep: number): string[] {
   return versions
-    .filter(version => TRIAL.test(version))
+    .filter(version => DEV_VERSION.test(version))
     .sort(compareVersions)
     .slice(0, -keep)
 }

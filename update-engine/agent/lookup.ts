@@ -54,8 +54,8 @@ interface Signed {
  * `followRoots` follows the chain from the trusted root to the newest, saving each before it fetches the next. Every
  * mirror is asked, since one that lacks a root would keep a replaced key alive.
  */
-export async function followRoots(look: Look): Promise<Root> {
-  const { source, trust } = look
+export async function followRoots(context: Look): Promise<Root> {
+  const { source, trust } = context
   const bytes = await trust.readRoot()
   let root = withCode('rootChain', () => firstRoot(bytes, 'the root document of this machine'))
   for (let count = 0; count < ROOTS_MAX; count++) {
@@ -76,7 +76,7 @@ export async function followRoots(look: Look): Promise<Root> {
     await trust.saveRoot(envelope)
     root = next
   }
-  checkExpiry(look, source, `root ${root.version}`, root.expires)
+  checkExpiry(context, source, `root ${root.version}`, root.expires)
   return root
 }
 
@@ -84,8 +84,8 @@ export async function followRoots(look: Look): Promise<Root> {
  * `readChannel` fetches and verifies the current channel document. It takes the newest of all mirrors, since an older
  * one that is still valid would hide a revocation.
  */
-export async function readChannel(look: Look, root: Root): Promise<Channel> {
-  const { source, trust, group } = look
+export async function readChannel(context: Look, root: Root): Promise<Channel> {
+  const { source, trust, group } = context
   const stored = await trust.readChannel(group)
   const last = stored && openStored(root, stored)
   const storedAt = last && (await trust.storedAt?.(group))
@@ -93,24 +93,24 @@ export async function readChannel(look: Look, root: Root): Promise<Channel> {
   const all = await fromEach(source, async mirror => {
     const signed = await fetchChannel(mirror, root, group)
     const { channel, what } = signed
-    if (last !== undefined) checkNumber(look, signed, last, storedAt)
+    if (last !== undefined) checkNumber(context, signed, last, storedAt)
     heard.push(channel)
-    if (!look.isClockUnset) checkCreated(what, channel, look.now)
-    checkExpiry(look, mirror, what, channel.expires)
+    if (!context.isClockUnset) checkCreated(what, channel, context.now)
+    checkExpiry(context, mirror, what, channel.expires)
     return signed
   }).finally(async () => {
-    for (const channel of heard) await look.heard?.(channel)
+    for (const channel of heard) await context.heard?.(channel)
   })
   const newest = all.reduce((best, one) => (one.channel.version > best.channel.version ? one : best))
   const { channel, envelope } = newest
   for (const { what } of all.filter(one => one.channel.version < channel.version))
-    look.warn(`${what} is ignored: ${newest.what} is newer`)
+    context.warn(`${what} is ignored: ${newest.what} is newer`)
   if (last !== undefined && channel.version < last.version)
-    look.warn(
+    context.warn(
       `the stored channel ${group} is dated ${last.created}, in the future; ${newest.what} replaces it`,
     )
   const isNew = stored === undefined || !Buffer.from(envelope).equals(stored)
-  if (isNew && Date.parse(channel.expires) > look.now) await trust.saveChannel(group, envelope)
+  if (isNew && Date.parse(channel.expires) > context.now) await trust.saveChannel(group, envelope)
   return channel
 }
 
@@ -146,17 +146,17 @@ function openChannel(root: Root, envelope: Uint8Array, what: string): Channel {
  * channel from the future would refuse every right one. It gives way only if it was already in the future when it was
  * stored: otherwise, setting this machine's clock back would be enough to replay old channels.
  */
-function checkNumber(look: Look, { channel, what }: Signed, last: Channel, storedAt = look.now): void {
+function checkNumber(context: Look, { channel, what }: Signed, last: Channel, storedAt = context.now): void {
   if (channel.version >= last.version) return
   const seen = `${what} has version ${channel.version}, and this machine has seen ${last.version}`
-  const forget = `run \`sudo rm ${STORED_FOLDER}/channel-${look.group}.json\``
-  if (!isFromFuture(last, look.now))
+  const forget = `run \`sudo rm ${STORED_FOLDER}/channel-${context.group}.json\``
+  if (!isFromFuture(last, context.now))
     throw new UpdateError(
       'channelWentBack',
       seen,
       `the mirror is behind, or an old document is being replayed; if the channel was recreated, ${forget}`,
     )
-  if (!look.isClockUnset && isFromFuture(last, storedAt) && Date.parse(channel.expires) > storedAt) return
+  if (!context.isClockUnset && isFromFuture(last, storedAt) && Date.parse(channel.expires) > storedAt) return
   throw new UpdateError(
     'clock',
     `${seen}, which is dated ${last.created}, in the future`,

@@ -96,7 +96,7 @@ export const extensionCommand: Command = {
     if (action === 'install') return await install(names, parsed, context)
     await readNeeds(names, parsed, context)
     const out = parsed.text('out') ?? join(context.out, 'extensions')
-    const build = await openBuilder(names, parsed, context)
+    const build = await prepareBuild(names, parsed, context)
     const built = (await build({ out, version: parsed.text('version'), arch: archOption(parsed) }))[0]!
     report(built, parsed, context)
     if (parsed.text('version') === undefined) await noteReleases(built, context)
@@ -150,7 +150,7 @@ async function recipeNames(root: string): Promise<string[]> {
 }
 
 /** Unlocks the keys, and returns a function that builds and signs the extensions. */
-async function openBuilder(
+async function prepareBuild(
   names: readonly string[],
   parsed: Arguments,
   { root, progress, signal }: CliContext,
@@ -182,7 +182,7 @@ async function install(names: readonly string[], parsed: Arguments, context: Cli
   const job: Job = {
     needs,
     async prepare(targets) {
-      const build = await openBuilder(names, parsed, context)
+      const build = await prepareBuild(names, parsed, context)
       for (const [key, { version, arch }] of new Map(targets.map(({ guest }) => [systemOf(guest), guest])))
         files.set(key, await build({ out, version, arch, quick: true }))
       if (parsed.all('package').length === 0) return

@@ -193,12 +193,12 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 }
 
-async function change(wish: Omit<Wish, 'days'>, parsed: Arguments, context: CliContext): Promise<void> {
+async function change(options: Omit<Wish, 'days'>, parsed: Arguments, context: CliContext): Promise<void> {
   const threshold = parsed.count('threshold', KEYS)
   const days = parsed.count('days', DAYS)!
   const keyring = await demandOwn(parsed)
   report(
-    await changeKeys(keyring, { ...wish, threshold, days }, await findPassphrases(parsed)),
+    await changeKeys(keyring, { ...options, threshold, days }, await findPassphrases(parsed)),
     parsed,
     context,
   )

@@ -227,7 +227,7 @@ async function make(
 ): Promise<Refreshed> {
   const { root, progress, signal } = context
   const given = parsed.text('version')
-  const wish = {
+  const options = {
     version: given === undefined ? undefined : checkVersion(given, '--version'),
     notes,
     channel: parsed.set('no-channel') ? undefined : parsed.text('channel'),
@@ -251,13 +251,13 @@ async function make(
   }
   const use = { ...where, variant, extensions }
   if (parsed.set('refresh'))
-    return await refresh(publisher, { wish, days, rehearses: parsed.set('rehearse'), build }, use)
+    return await refresh(publisher, { wish: options, days, rehearses: parsed.set('rehearse'), build }, use)
   const own = await ownVersion(root)
   const version = isTrial
     ? trialVersion(trialBase(own, await versionsIn(publisher)), Date.now())
     : checkVersion(given ?? own, '--version')
-  const planned = await planRelease(publisher, { ...wish, version })
-  if (!isTrial && !wish.allowsOlder && planned.existing === undefined) await checkNotBelow(publisher, use)
+  const planned = await planRelease(publisher, { ...options, version })
+  if (!isTrial && !options.allowsOlder && planned.existing === undefined) await checkNotBelow(publisher, use)
   return { release: await makeRelease(planned, await build(version), context), needsPerson: false }
 }
 

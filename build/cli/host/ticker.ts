@@ -83,7 +83,7 @@ function now(): number {
 function tick(): void {
   const { writeSync } = process.getBuiltinModule('node:fs')
   const { lock, numbers, text }: Shared = process.getBuiltinModule('node:worker_threads').workerData
-  const lookMs = 50
+  const pollMs = 50
   setInterval(() => {
     if (Atomics.compareExchange(lock, 0, 0, 1) !== 0) return
     try {
@@ -99,5 +99,5 @@ function tick(): void {
       Atomics.store(lock, 0, 0)
       Atomics.notify(lock, 0)
     }
-  }, lookMs)
+  }, pollMs)
 }

@@ -105,7 +105,7 @@ function lockFrom(
     const kept = (context.previous?.packages ?? []).filter(
       ({ suite, name }) => gone.has(suite) && group.wanted.includes(name),
     )
-    const wanted = group.wanted.filter(wish => !kept.some(({ name }) => name === wish))
+    const wanted = group.wanted.filter(wantedName => !kept.some(({ name }) => name === wantedName))
     const resolved = resolveGroup(index, { ...group, wanted }, request.architecture, label)
     // Only the previous lock knows the dependencies of the kept packages.
     const before = kept.length === 0 ? [] : (context.previous?.groups[name] ?? [])

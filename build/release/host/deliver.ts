@@ -24,7 +24,7 @@ export interface Delivery {
 }
 
 /** A file, or pieces of one, to copy. */
-interface Cargo {
+interface Transfer {
   path: string
   size: number
   pieces?: Piece[]
@@ -46,12 +46,12 @@ export async function deliver(
 ): Promise<void> {
   const folders = ['root', dirname(channelPath('x', arch)), releaseFolder(version, arch)]
   const known = running === undefined ? undefined : await findSystem(running, source, context.cache, arch)
-  const cargo = await load(source, folders, releaseFolder(version, arch), known)
-  const total = cargo.reduce((sum, one) => sum + bytesOf(one), 0)
+  const transfers = await load(source, folders, releaseFolder(version, arch), known)
+  const total = transfers.reduce((sum, one) => sum + bytesOf(one), 0)
   const task = context.progress.begin(`Copying release ${version}`, { total, unit: 'bytes' })
   const places = folders.map(above => shellQuote(join(place, above))).join(' ')
   await ssh.output(`rm -rf ${shellQuote(place)} && mkdir -p ${places}`)
-  for (const one of cargo) {
+  for (const one of transfers) {
     context.signal?.throwIfAborted()
     const input = Readable.from(contentOf(join(source, one.path), one, task))
     await ssh.output(receiving(join(place, one.path), one), { input, silenceMs: SILENCE_MS_MAX })
@@ -65,7 +65,7 @@ async function load(
   folders: readonly string[],
   folder: string,
   known: KnownSystem | undefined,
-): Promise<Cargo[]> {
+): Promise<Transfer[]> {
   const release = await readRelease(join(source, folder))
   if (release === undefined) throw new UserError(`${join(source, folder)} has no release`)
   const { root, boot } = release
@@ -75,31 +75,31 @@ async function load(
     // The chunks are copied in any case, since a patch may fail.
     .concat(release.patches ?? [])
     .map(({ name }) => join(folder, name))
-  const cargo: Cargo[] = []
+  const transfers: Transfer[] = []
   for (const above of folders) {
     for (const name of (await readdir(join(source, above))).sort()) {
       const path = join(above, name)
       const info = await stat(join(source, path))
       if (info.isFile() && !name.startsWith('.') && !left.includes(path))
-        cargo.push({ path, size: info.size })
+        transfers.push({ path, size: info.size })
     }
   }
-  const image = cargo.find(({ path }) => path === join(folder, root.name))
+  const image = transfers.find(({ path }) => path === join(folder, root.name))
   if (known !== undefined && known.chunks.size > 0 && image !== undefined)
     image.pieces = lackingPieces(
       await chunksOfRelease(join(source, folder), release),
       known.chunks,
       PIECES_MAX,
     )
-  return cargo
+  return transfers
 }
 
-function bytesOf({ size, pieces }: Cargo): number {
+function bytesOf({ size, pieces }: Transfer): number {
   return pieces === undefined ? size : pieces.reduce((sum, { blocks }) => sum + blocks * VERITY_BLOCK, 0)
 }
 
 /** Returns the shell command that writes its input to the right place in the file. */
-function receiving(path: string, { size, pieces }: Cargo): string {
+function receiving(path: string, { size, pieces }: Transfer): string {
   const file = shellQuote(path)
   if (pieces === undefined) return `cat > ${file}`
   const takes = pieces.map(
@@ -109,7 +109,7 @@ function receiving(path: string, { size, pieces }: Cargo): string {
   return [`truncate -s ${size} ${file}`, ...takes].join(' && ')
 }
 
-async function* contentOf(path: string, { pieces }: Cargo, task: Task): AsyncGenerator<Buffer> {
+async function* contentOf(path: string, { pieces }: Transfer, task: Task): AsyncGenerator<Buffer> {
   const ranges = pieces?.map(({ start, blocks }) => ({
     start: start * VERITY_BLOCK,
     end: (start + blocks) * VERITY_BLOCK - 1,

@@ -22,9 +22,14 @@ export interface Part extends Compiled {
 }
 
 /** The fetch timing for one URL when nothing is applied. */
-const LOOK_TIMING: Partial<FetchTiming> = { silenceMs: 3000, triesMax: 2, backoffMs: 200, deadlineMs: 4000 }
+const DRY_RUN_TIMING: Partial<FetchTiming> = {
+  silenceMs: 3000,
+  triesMax: 2,
+  backoffMs: 200,
+  deadlineMs: 4000,
+}
 /** The time limit for all URLs together when nothing is applied. */
-const LOOK_MS_MAX = 8000
+const DRY_RUN_MS_MAX = 8000
 const REFERENCE_DEPTH_MAX = 10
 /** A conversion keeps the variables, so that each machine still fills in its own addresses. */
 const AS_THEY_STAND: Substitutes = {
@@ -49,7 +54,7 @@ export class Reader {
     this.#log = isApplied ? log : () => undefined
     this.patience = isApplied
       ? {}
-      : { timing: LOOK_TIMING, signal: AbortSignal.timeout(LOOK_MS_MAX), lookup: quickLookup() }
+      : { timing: DRY_RUN_TIMING, signal: AbortSignal.timeout(DRY_RUN_MS_MAX), lookup: quickLookup() }
   }
 
   /** Reads a configuration and what it consists of, as far as there is a network. */

@@ -287,7 +287,7 @@ export class MemberCore {
     if (this.isOver) return false
     this.#barriers.applied(this.raft.appliedIndex)
     this.v3.applied()
-    const isNews = this.#lookAtLeader()
+    const isNews = this.#checkLeader()
     this.snapshots.consider()
     this.counters.proposalsPending = this.proposer.count
     this.#options.probe?.turned()
@@ -382,8 +382,8 @@ export class MemberCore {
     this.effects.peers = this.machine.roster.peersOf(this.id, told)
   }
 
-  /** `#lookAtLeader` returns whether there is a new leader, or the same one in a new term. */
-  #lookAtLeader(): boolean {
+  /** `#checkLeader` returns whether there is a new leader, or the same one in a new term. */
+  #checkLeader(): boolean {
     const { leader, term } = this.raft
     if (leader === this.#leader && term === this.#leaderTerm) return false
     this.#leader = leader

@@ -5,7 +5,7 @@ import type { Limits } from './limits.ts'
 const VISITS_PER_READ = 32
 /** Reads from a cold disk block the process, so a slice also ends after this time. */
 const SLICE_MS_MAX = 10
-const READS_PER_LOOK = 16
+const READS_PER_CHECK = 16
 /** The cost of a `KeyValue` that shares its key with the index. */
 const VISITS_PER_COPY = 2
 const COPY_BYTES = 80
@@ -23,7 +23,7 @@ export class Budget {
   #visits = 0
   #reads = 0
   #bytes = 0
-  #firstLookMs = 0
+  #firstCheckMs = 0
   #isLate = false
 
   constructor(limits: Limits, clock: Pick<Env, 'now'>) {
@@ -66,10 +66,10 @@ export class Budget {
     this.totalBytes += bytes
     this.#bytes += bytes
     this.#reads += 1
-    if (this.#reads % READS_PER_LOOK !== 0) return
+    if (this.#reads % READS_PER_CHECK !== 0) return
     const nowMs = this.#clock.now()
-    if (this.#reads === READS_PER_LOOK) this.#firstLookMs = nowMs
-    this.#isLate = nowMs - this.#firstLookMs >= SLICE_MS_MAX
+    if (this.#reads === READS_PER_CHECK) this.#firstCheckMs = nowMs
+    this.#isLate = nowMs - this.#firstCheckMs >= SLICE_MS_MAX
   }
 
   refill(): void {

@@ -96,7 +96,7 @@ class Observer implements WatchSink {
     return this.#call.isFull
   }
 
-  /** `found` takes the result of a look for the leader, and watches from there on. */
+  /** `found` takes the result of a search for the leader, and watches from there on. */
   found({ kvs: [kv], revision }: RangeResult): void {
     if (kv === undefined) this.#leader = undefined
     else if (kv.key !== this.#leader?.key || kv.modRevision !== this.#leader.modRevision)
@@ -106,19 +106,19 @@ class Observer implements WatchSink {
   }
 
   send(answer: WatchAnswer): void {
-    if (answer.type === 'compacted') this.#look()
+    if (answer.type === 'compacted') this.#check()
     if (answer.type !== 'events') return
     for (const { kv } of answer.events) {
       if (this.#leader !== undefined && kv.key !== this.#leader.key) continue
       if (kv.version === 0) {
-        this.#look()
+        this.#check()
         return
       }
       this.#tell(kv, kv.modRevision)
     }
   }
 
-  #look(): void {
+  #check(): void {
     this.#stream?.close()
     this.#stream = undefined
     this.#context.v3.store.range(oldestOf(this.#name), result => {

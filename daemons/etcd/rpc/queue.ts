@@ -92,7 +92,7 @@ export class Queues {
       call.end(status)
     }
     // The join is applied here, so no older key can appear any more, and a local read is enough.
-    const look = (): void =>
+    const check = (): void =>
       store.range(older, result => {
         if (call.isOver) return
         if (result instanceof Status) return fail(result)
@@ -103,7 +103,7 @@ export class Queues {
           send({ type }) {
             if (type !== 'events' && type !== 'compacted') return
             stream.close()
-            look()
+            check()
           },
         })
         stopWatch = () => stream.close()
@@ -113,7 +113,7 @@ export class Queues {
       stopWatch()
       leave()
     }
-    look()
+    check()
   }
 
   /** `#confirm` checks that the candidate's own key has outlived the wait. */

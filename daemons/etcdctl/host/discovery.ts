@@ -13,7 +13,7 @@ export async function discover(
 ): Promise<{ secure: string[]; insecure: string[] }> {
   const dns = dnsResolver(process.env['ORLOP_DNS_SERVERS'] ?? '')
   const problems: string[] = []
-  const look = async (service: string, scheme: string): Promise<string[]> => {
+  const lookUp = async (service: string, scheme: string): Promise<string[]> => {
     const name = `_${service}${suffix && `-${suffix}`}._tcp.${domain}`
     try {
       const records = await dns.resolveSrv(name)
@@ -25,8 +25,8 @@ export async function discover(
       return []
     }
   }
-  const secure = await look('etcd-client-ssl', 'https')
-  const insecure = await look('etcd-client', 'http')
+  const secure = await lookUp('etcd-client-ssl', 'https')
+  const insecure = await lookUp('etcd-client', 'http')
   if (secure.length + insecure.length === 0) throw new Error(`dns lookup errors: ${problems.join(' and ')}`)
   return { secure, insecure }
 }

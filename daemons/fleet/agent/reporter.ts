@@ -49,7 +49,7 @@ const WRITES_MAX = 32
  */
 const LONG_TTL_MS = 10_000
 /** The interval for checking that kept states still exist. They are not renewed, so a deletion goes unnoticed. */
-const LOOK_MS = 60 * 60_000
+const CHECK_MS = 60 * 60_000
 
 /** On v3 all keys share the lease of the machine's heartbeat. They are never renewed, only written again after a loss. */
 const LEASED: Life = { seconds: 0, renewAt: Number.POSITIVE_INFINITY, keeping: 'lease' }
@@ -138,7 +138,7 @@ export class Reporter {
     const held = new Map(this.#options.held())
     const states = await this.#states(held)
     const now = clock.now()
-    if (now - this.#askedAt >= LOOK_MS && this.#options.isOnline()) await this.#recall(now)
+    if (now - this.#askedAt >= CHECK_MS && this.#options.isOnline()) await this.#recall(now)
     const { keeping } = this.#life()
     // Kept heartbeats are not renewed, so check them: a machine that did not know yet that it had lost the unit may
     // have overwritten one.

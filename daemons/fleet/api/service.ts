@@ -152,13 +152,13 @@ async function putBulk(request: ApiRequest, backend: Backend): Promise<Answer> {
 
 async function getBulk(request: ApiRequest, backend: Backend): Promise<LookBody> {
   checkContentType(request.contentTypes)
-  const look: LookBody = { units: [], states: [] }
+  const body: LookBody = { units: [], states: [] }
   for (const name of new Set(readNames(request.body))) {
     const unit = await backend.getUnit(name)
-    if (unit !== undefined) look.units.push(unit)
-    look.states.push(...(await backend.statesOf(name)))
+    if (unit !== undefined) body.units.push(unit)
+    body.states.push(...(await backend.statesOf(name)))
   }
-  return look
+  return body
 }
 
 /**

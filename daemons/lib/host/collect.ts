@@ -1,8 +1,8 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
-/** How often `giveBackWhenQuiet` looks, and the share of that time above which a process is busy. */
-const LOOK_MS = 20_000
+/** How often `giveBackWhenQuiet` polls, and the share of that time above which a process is busy. */
+const POLL_MS = 20_000
 const BUSY = 0.2
 const GROWTH_BYTES_MIN = 1.5 * 2 ** 20
 /** The collection stops the process, for longer the larger its heap is. V8 collects a large one often enough. */
@@ -28,7 +28,7 @@ export function release({ buffer, length }: Buffer): void {
  * `giveBackWhenQuiet` has a daemon return the memory that a burst of work has left. V8 does that only after a full
  * collection, which a small heap may not need for hours.
  */
-export function giveBackWhenQuiet(lookMs = LOOK_MS): void {
+export function giveBackWhenQuiet(pollMs = POLL_MS): void {
   const size = (): number => getHeapStatistics().total_physical_size
   let [least, before] = [size(), performance.eventLoopUtilization()]
   setInterval(() => {
@@ -39,7 +39,7 @@ export function giveBackWhenQuiet(lookMs = LOOK_MS): void {
     if (!isQuiet || size() < least + GROWTH_BYTES_MIN || size() > HEAP_BYTES_MAX) return
     collector()({ type: 'major', execution: 'sync', flavor: 'last-resort' })
     least = size()
-  }, lookMs).unref()
+  }, pollMs).unref()
 }
 
 function collector(): Collect {

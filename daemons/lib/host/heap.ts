@@ -21,15 +21,15 @@ const SPACE = 'new_space'
 export function keepHeapSmall(): void {
   setFlagsFromString('--no-parallel-scavenge')
   let mayGrow = true
-  const look = (): void => {
+  const check = (): void => {
     // V8 shrinks the space when the process is idle, so it must be allowed to grow again.
     const isSmall = 2 * capacityOfHalf() <= HALF_BYTES
     if (isSmall === mayGrow) return
     mayGrow = isSmall
     setFlagsFromString(`--semi-space-growth-factor=${isSmall ? 2 : 1}`)
   }
-  look()
-  new PerformanceObserver(look).observe({ entryTypes: ['gc'] })
+  check()
+  new PerformanceObserver(check).observe({ entryTypes: ['gc'] })
 }
 
 /**

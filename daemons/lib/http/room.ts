@@ -9,7 +9,7 @@ export interface Guest {
 }
 
 /** The most guests examined to make room for one more. */
-const LOOKS_MAX = 256
+const EXAMINED_MAX = 256
 
 /**
  * `Room` limits the connections of the servers that share it. When it is full, a new client displaces an idle one, or
@@ -49,7 +49,7 @@ export class Room {
   }
 
   #makeRoom(): boolean {
-    let left = Math.min(LOOKS_MAX, this.#guests.size)
+    let left = Math.min(EXAMINED_MAX, this.#guests.size)
     for (const guest of this.#guests) {
       if (left-- === 0) break
       this.#guests.delete(guest)

@@ -13,7 +13,7 @@ const CLEARER: Readonly<Partial<Record<YAMLError['code'], string>>> = {
 }
 
 /** Errors for which the text of the line gives a better explanation than the parser. */
-const BY_LOOK: ReadonlySet<YAMLError['code']> = new Set([
+const EXPLAINED_BY_LINE: ReadonlySet<YAMLError['code']> = new Set([
   'BLOCK_AS_IMPLICIT_KEY',
   'MISSING_CHAR',
   'MULTILINE_IMPLICIT_KEY',
@@ -28,7 +28,7 @@ export function describeMistake(
   { code, message, pos }: YAMLError,
   text = '',
 ): { message: string; offset: number } {
-  const odd = BY_LOOK.has(code) ? oddLine(text, pos) : undefined
+  const odd = EXPLAINED_BY_LINE.has(code) ? oddLine(text, pos) : undefined
   return odd ?? { message: CLEARER[code] ?? plain(message), offset: pos[0] }
 }
 

@@ -1,7 +1,7 @@
 import type { Clock } from './clock.ts'
 
 /** The work is measured this often within the limit. */
-const LOOKS = 20
+const SAMPLES = 20
 
 /** `Standstill` bounds the time that work goes without progress, and not its whole time. Its owner disposes of it. */
 export class Standstill implements Disposable {
@@ -33,7 +33,7 @@ export class Standstill implements Disposable {
   async #watch(limitMs: number, measure: (() => Promise<number>) | undefined): Promise<void> {
     const { signal } = this.#disposed
     for (let last = 0; this.#clock.now() - this.#progressAt < limitMs;) {
-      await this.#clock.sleep(limitMs / LOOKS, signal)
+      await this.#clock.sleep(limitMs / SAMPLES, signal)
       if (signal.aborted) return
       const amount = (await measure?.().catch(() => last)) ?? last
       if (amount !== last) this.noteProgress()

@@ -120,15 +120,15 @@ export class Drain {
   }
 
   async look(): Promise<DrainLook> {
-    const look = await this.#lookAtInstances()
+    const status = await this.#checkInstances()
     const work = await this.#work.look()
-    if (work.length === 0) return look
+    if (work.length === 0) return status
     // The roll-out goes on after its job, and gets the whole time for that.
     this.#beganAt = this.#now()
     return { isOver: false, line: `draining: waiting for ${work.join(', ')}, however long that takes` }
   }
 
-  async #lookAtInstances(): Promise<DrainLook> {
+  async #checkInstances(): Promise<DrainLook> {
     try {
       const waiting = await this.#apps.drain()
       this.#answeredAt = this.#now()

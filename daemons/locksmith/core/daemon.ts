@@ -182,7 +182,7 @@ export class Daemon {
       case 'wait':
         return await this.#wait(step)
       case 'look':
-        this.#lock = await this.#lookAtLock(step.need)
+        this.#lock = await this.#readLock(step.need)
         return
       case 'claim':
         this.#lock = undefined
@@ -263,7 +263,7 @@ export class Daemon {
     this.#said = line
   }
 
-  async #lookAtLock({ version }: Need): Promise<LockLook> {
+  async #readLock({ version }: Need): Promise<LockLook> {
     const lock = await this.#world.lock(this.#settings.store)
     const state = await lock.read()
     const [id, failure] = [await this.#world.machine.id(), await lock.failure(version)]

@@ -68,10 +68,10 @@ async function leave(
 ): Promise<void> {
   const drain = new Drain(apps, () => clock.now())
   for (let said = '', isOver = !drains; !isOver;) {
-    const look = await drain.look()
-    if (look.line !== said) say(look.line)
-    said = look.line
-    isOver = look.isOver
+    const status = await drain.look()
+    if (status.line !== said) say(status.line)
+    said = status.line
+    isOver = status.isOver
     if (!isOver) await clock.sleep(DRAIN_LOOK_MS)
   }
   say('stopping the proxy')

@@ -37,13 +37,13 @@ const PAGES_MAX = 1_000
 export class MachineHealth {
   readonly #env: NodeJS.ProcessEnv
   readonly #places: HealthPlaces
-  readonly #look: typeof lookAtUnits
+  readonly #readUnits: typeof lookAtUnits
 
-  /** @param look in place of systemd, for tests */
-  constructor(env: NodeJS.ProcessEnv, places: HealthPlaces = PLACES, look = lookAtUnits) {
+  /** @param readUnits in place of systemd, for tests */
+  constructor(env: NodeJS.ProcessEnv, places: HealthPlaces = PLACES, readUnits = lookAtUnits) {
     this.#env = env
     this.#places = places
-    this.#look = look
+    this.#readUnits = readUnits
   }
 
   /** Returns the running system slot, or `''` if the kernel command line names none. */
@@ -66,7 +66,7 @@ export class MachineHealth {
     list: ListMembers = signal => client.members.list(signal),
   ): Promise<string | undefined> {
     if (!(await isThere(this.#places.bootComplete))) return 'this start of the machine is not confirmed yet'
-    const { isStarting, units } = await this.#look(this.#env, [ETCD, FLEET])
+    const { isStarting, units } = await this.#readUnits(this.#env, [ETCD, FLEET])
     const [etcd, fleet] = units as [UnitLook, UnitLook]
     const isOut = (unit: UnitLook): boolean => unit.state === 'inactive' && !unit.hasJob
     if (isStarting && this.uptimeMs() < START_MS_MAX && (isOut(etcd) || isOut(fleet)))

@@ -10,7 +10,7 @@ import { isUp, type PeerState } from './types.ts'
 const POLL_TIMEOUT_MS = 8000
 const PROBE_TIMEOUT_MS = 4000
 /** A new peer has this long for its first answer, and so has one of an open machine after a handshake. */
-const TRIAL_MS = 15_000
+const GRACE_MS = 15_000
 const POLL_PAUSE_MS = 1000
 const POLL_PAUSE_DOWN_MS = 2000
 const RESET_PAUSE_MS = 60_000
@@ -20,7 +20,7 @@ const RESET_SHIFT_MS = 15_000
 /** `tendPeer` does what has become due for a peer. */
 export function tendPeer(state: State, peer: Peer): void {
   const { nowMs } = state
-  if (peer.state === 'new' && nowMs >= peer.sinceMs + TRIAL_MS) setState(state, peer, 'down')
+  if (peer.state === 'new' && nowMs >= peer.sinceMs + GRACE_MS) setState(state, peer, 'down')
   if (peer.trialUntilMs !== undefined && nowMs >= peer.trialUntilMs) {
     peer.trialUntilMs = undefined
     state.pending.apply = true
@@ -39,13 +39,13 @@ export function resetIfDown(state: State, peer: Peer): void {
   state.pending.apply = true
 }
 
-/** `onHandshakes` gives each peer with a new handshake a trial. */
+/** `onHandshakes` gives each peer with a new handshake a grace period. */
 export function onHandshakes(state: State, handshakes: Handshakes): void {
   for (const [key, peer] of state.peers) {
     const handshake = handshakes.get(key) ?? 0
     if (handshake !== 0 && handshake !== peer.handshake && !isUp(peer.state)) {
       if (peer.trialUntilMs === undefined) state.pending.apply = true
-      peer.trialUntilMs = state.nowMs + TRIAL_MS
+      peer.trialUntilMs = state.nowMs + GRACE_MS
     }
     peer.handshake = handshake
   }

@@ -56,18 +56,18 @@ async function watchInstances(member: Member, after: string, response: Response)
   await member.settled
   const stop = (): void => {
     clearTimeout(timer)
-    member.off('applied', look)
+    member.off('applied', check)
   }
-  const look = (isLate = false): void => {
+  const check = (isLate = false): void => {
     const { rev, body } = listOf(member)
     if (rev === after && !isLate) return
     stop()
     reply(response, 200, body)
   }
-  const timer = setTimeout(look, WATCH_MS_MAX, true)
+  const timer = setTimeout(check, WATCH_MS_MAX, true)
   response.onClose = stop
-  member.on('applied', look)
-  look()
+  member.on('applied', check)
+  check()
 }
 
 /** The revision is a hash of the instances, so it stays the same across a restart of the daemon. */

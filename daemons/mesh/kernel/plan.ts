@@ -51,7 +51,7 @@ export function plan({ settings, view, mtu, local, containers, firewall = FIREWA
   // A provider's NAT turns the public address into the private one, but not within the tunnel.
   const outer = addresses.filter(other => other !== address && !local.includes(other))
   const guarded = guardTable(settings, { ...view, own: addresses }, { outer, address })
-  const guard = withPolicy(guarded, settings.ports, firewall)
+  const filter = withPolicy(guarded, settings.ports, firewall)
   const limits = connectionsTable(firewall.trackedMax)
   // Towards a block that is routed but not in the range, Docker would masquerade a container as this machine, and
   // that block's gateway would let it use the guarded ports.
@@ -71,10 +71,10 @@ export function plan({ settings, view, mtu, local, containers, firewall = FIREWA
     // In this order, SSH never goes into a tunnel for a moment.
     rules: [END_RULE, WIRE_RULE, ...bypasses, MACHINES_RULE, TUNNEL_RULE, SSH_RULE],
     table: {
-      counters: guard.counters,
-      sets: { ...guard.sets, ...network.sets, ...SOURCE_TABLE.sets, ...limits.sets },
+      counters: filter.counters,
+      sets: { ...filter.sets, ...network.sets, ...SOURCE_TABLE.sets, ...limits.sets },
       chains: {
-        ...guard.chains,
+        ...filter.chains,
         ...network.chains,
         ...SOURCE_TABLE.chains,
         ...NAMES_CHAINS,

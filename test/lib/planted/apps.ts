@@ -96,7 +96,7 @@ export const APPS_BUGS: readonly AppsBug[] = [
     name: 'restartCutsJob',
     checkers: ['job-cut', 'ends'],
     seed: 8,
-    edits: edits('daemons/locksmith/core/apps.ts', ['if (work.length === 0) return look', 'return look']),
+    edits: edits('daemons/locksmith/core/apps.ts', ['if (work.length === 0) return status', 'return status']),
   },
   {
     name: 'straysKept',

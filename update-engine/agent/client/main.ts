@@ -60,7 +60,7 @@ const ACTIONS: Readonly<Record<string, readonly string[]>> = {
   status: ['json'],
 }
 const SHOW_MS = 5_000
-const LOOK_MS = 250
+const POLL_MS = 250
 /** The agent gives way to all other programs. Its unit allows it this long to start. */
 const ANSWER_MS_MAX = 10 * 60_000
 
@@ -178,7 +178,7 @@ class Client {
         noteWhy(status)
         return status.hasFailed ? 1 : 0
       }
-      await new Promise(resolve => setTimeout(resolve, LOOK_MS))
+      await new Promise(resolve => setTimeout(resolve, POLL_MS))
     }
   }
 

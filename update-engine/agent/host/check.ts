@@ -30,7 +30,7 @@ export interface Agent {
 }
 
 /** The parts of a check that depend on the settings. */
-interface Scene {
+interface CheckContext {
   running: Running
   settings: Settings
   reporter: Reporter
@@ -73,23 +73,23 @@ export class Check {
     const isQuiet = board.status.operation === 'UPDATED_NEED_REBOOT' && !this.#request.isOnDemand
     const begun = { lastCheckedTime: Math.floor(Date.now() / 1000), reason: '', hasFailed: false }
     await board.set(isQuiet ? begun : { ...begun, operation: 'CHECKING_FOR_UPDATE', progress: 0 })
-    let scene: Scene | undefined
+    let context: CheckContext | undefined
     try {
-      scene = await this.#gather()
-      if (scene === undefined) await this.#end('this boot has not been found healthy yet')
-      else await this.#follow(scene)
+      context = await this.#gather()
+      if (context === undefined) await this.#end('this boot has not been found healthy yet')
+      else await this.#follow(context)
     } catch (error) {
       await this.#fail(this.#troubleOf(error))
     } finally {
-      scene?.supplier.close()
+      context?.supplier.close()
     }
-    const { hasServer = true, isDisabled = false } = scene?.facts.settings ?? {}
+    const { hasServer = true, isDisabled = false } = context?.facts.settings ?? {}
     const awaits = hasServer && !isDisabled ? awaitsTurn(this.#answer, this.#troubleCode) : false
     if (awaits !== undefined) await this.#agent.store.setAwaitsTurn(awaits)
   }
 
   /** `#gather` returns undefined until this boot is found healthy. */
-  async #gather(): Promise<Scene | undefined> {
+  async #gather(): Promise<CheckContext | undefined> {
     const { machine, store, log } = this.#agent
     const request = this.#request
     const running = await machine.running()
@@ -127,8 +127,8 @@ export class Check {
     return { running, settings, reporter, supplier, facts }
   }
 
-  async #follow(scene: Scene): Promise<void> {
-    const { facts, reporter } = scene
+  async #follow(context: CheckContext): Promise<void> {
+    const { facts, reporter } = context
     const failed = (error: unknown): Trouble => this.#troubleOf(error)
     for (let count = 0; count < STEPS_MAX; count++) {
       const step = decide(facts)
@@ -140,16 +140,16 @@ export class Check {
           if (this.#answer?.isSoon) await this.#agent.store.setAwaitsTurn(true)
           break
         case 'look':
-          facts.channel = await this.#look(scene).catch(failed)
+          facts.channel = await this.#readChannel(context).catch(failed)
           break
         case 'prepare':
-          facts.prepared = await this.#prepare(scene, step).catch(failed)
+          facts.prepared = await this.#prepare(context, step).catch(failed)
           break
         case 'withdraw':
-          await this.#withdraw(scene, step)
+          await this.#withdraw(context, step)
           break
         case 'install':
-          return await this.#install(scene, step)
+          return await this.#install(context, step)
         case 'keep':
           return await this.#keep(step)
         case 'rest':
@@ -159,7 +159,7 @@ export class Check {
     throw new Error(`a check has not ended after ${STEPS_MAX} steps`)
   }
 
-  async #look({ facts, supplier }: Scene): ReturnType<Supplier['channel']> {
+  async #readChannel({ facts, supplier }: CheckContext): ReturnType<Supplier['channel']> {
     const { store, log } = this.#agent
     const base = facts.answer !== undefined && 'base' in facts.answer ? facts.answer.base : undefined
     const channel = await supplier.channel(base, async ({ revoked }) => {
@@ -179,13 +179,16 @@ export class Check {
     return channel
   }
 
-  async #prepare({ supplier, running }: Scene, { offered }: StepOf<'prepare'>): Promise<'ready'> {
+  async #prepare({ supplier, running }: CheckContext, { offered }: StepOf<'prepare'>): Promise<'ready'> {
     this.#release = await supplier.prepare(offered, running.version)
     return 'ready'
   }
 
   /** The order matters: the restart is called off first, and what needs room on STATE comes last. */
-  async #withdraw({ facts, running, supplier }: Scene, { why, tells }: StepOf<'withdraw'>): Promise<void> {
+  async #withdraw(
+    { facts, running, supplier }: CheckContext,
+    { why, tells }: StepOf<'withdraw'>,
+  ): Promise<void> {
     const { machine, store, log, board } = this.#agent
     const { version, slot } = facts.waiting!
     await store.setNeedReboot(undefined)
@@ -253,7 +256,7 @@ export class Check {
     await board.set({ operation: 'IDLE', progress: 0, reason, failingSince })
   }
 
-  async #install({ running, settings, supplier }: Scene, step: StepOf<'install'>): Promise<void> {
+  async #install({ running, settings, supplier }: CheckContext, step: StepOf<'install'>): Promise<void> {
     const { machine, store, log, board, signal } = this.#agent
     const [release, { source }] = [this.#release!, supplier]
     const { version } = release

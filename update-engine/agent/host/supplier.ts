@@ -65,7 +65,7 @@ export class Supplier {
         warn: log,
       })
     const source = this.#web ?? new FolderSource(this.#from!)
-    const look: Look = {
+    const context: Look = {
       source,
       trust: store,
       group: settings.group,
@@ -75,9 +75,9 @@ export class Supplier {
       warn: log,
       heard,
     }
-    const root = await followRoots(look)
+    const root = await followRoots(context)
     this.#found = { source, root }
-    return await readChannel(look, root)
+    return await readChannel(context, root)
   }
 
   /** `prepare` fetches a release's document and this machine's extensions for it. @throws UpdateError */

@@ -51,14 +51,14 @@ export async function install(
   const place = await findPieces(own, settings)
   const files: StateFile[] = []
   if (settings.config !== undefined) files.push(await readConfig(settings.config, output.warn))
-  const wishes = files[0] && (await readWishes(files[0]))
-  const entries = await findKept(disk, wishes?.storage ?? [], own.size)
-  const kernelArguments = argumentsOf(settings, wishes?.kernelArguments)
+  const config = files[0] && (await readWishes(files[0]))
+  const entries = await findKept(disk, config?.storage ?? [], own.size)
+  const kernelArguments = argumentsOf(settings, config?.kernelArguments)
   files.push(...(await furtherFiles(settings, kernelArguments)))
   const pieces = unpackPieces(own, await place.read())
   const how = { isUnattended: settings.restarts, program: memory.encrypter }
   const encrypted =
-    settings.encrypts || wishes?.encrypts ? await encryptState(own, pieces, files, how) : undefined
+    settings.encrypts || config?.encrypts ? await encryptState(own, pieces, files, how) : undefined
   const image: Image = {
     list: encrypted?.list ?? (await addToState(own, pieces, files)),
     piece: index => pieces.get(index),
@@ -115,11 +115,11 @@ function needVersion(wanted: string | undefined, own: string): void {
 
 function argumentsOf(
   { kernelArguments: words }: Settings,
-  wished?: KernelArguments,
+  configured?: KernelArguments,
 ): KernelArguments | undefined {
-  if (words === undefined) return wished
+  if (words === undefined) return configured
   // The configuration would write the file of arguments again at the first boot, without these.
-  if (wished !== undefined)
+  if (configured !== undefined)
     throw new UserError(
       'the configuration has kernel arguments too',
       'move those of --kernel-argument into it',

@@ -20,7 +20,7 @@ const WORKED = '/var/lib/orlop/worked.json'
 /** /usr/lib/orlop/boot-failed reads these two. */
 const REASON = '/run/orlop/unhealthy'
 const VERDICT = '/run/orlop/trial'
-const LOOK_MS = 5_000
+const POLL_MS = 5_000
 
 export interface TrialOptions {
   /** Goes before each path. */
@@ -82,7 +82,7 @@ export async function checkWorking({
     ...{ proxy: () => probes.proxy(), container },
   }
   await mkdir(dirname(root + VERDICT), { recursive: true })
-  for (; ; await clock.sleep(LOOK_MS)) {
+  for (; ; await clock.sleep(POLL_MS)) {
     const trouble = await firstTrouble(worked, once)
     if (trouble === undefined) break
     if (trouble.why !== said) log(trouble.why)

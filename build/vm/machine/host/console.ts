@@ -33,7 +33,7 @@ export class Console {
   #position = 0
   #ended: Error | undefined
   #timer: NodeJS.Timeout | undefined
-  #looking: Promise<void> = Promise.resolve()
+  #polling: Promise<void> = Promise.resolve()
   #finished: Promise<void> | undefined
   readonly #checks = new Set<() => void>()
   readonly #listeners = new Set<(marker: Marker) => void>()
@@ -137,7 +137,7 @@ export class Console {
 
   async #finish(reason: Error, readRest: boolean): Promise<void> {
     clearTimeout(this.#timer)
-    await this.#looking
+    await this.#polling
     if (readRest) await this.#readNew()
     this.#ended = reason
     for (const check of [...this.#checks]) check()
@@ -178,7 +178,7 @@ export class Console {
 
   #schedule(): void {
     this.#timer = setTimeout(() => {
-      this.#looking = this.#readNew().finally(() => {
+      this.#polling = this.#readNew().finally(() => {
         if (this.#finished === undefined) this.#schedule()
       })
     }, POLL_INTERVAL_MS)

@@ -27,12 +27,12 @@ export class Emulator {
   readonly identity: ProcessIdentity
   /** Settles when the process has ended. For a process that another one started, the status is not known. */
   readonly ended: Promise<Ended>
-  #stopLooking: () => void
+  #stopPolling: () => void
 
-  private constructor(identity: ProcessIdentity, ended: Promise<Ended>, stopLooking: () => void) {
+  private constructor(identity: ProcessIdentity, ended: Promise<Ended>, stopPolling: () => void) {
     this.identity = identity
     this.ended = ended
-    this.#stopLooking = stopLooking
+    this.#stopPolling = stopPolling
   }
 
   /**
@@ -66,7 +66,7 @@ export class Emulator {
       await ended
       throw new UserError(await explain(folder))
     }
-    if (attached) guard(child)
+    if (attached) killOnExit(child)
     else child.unref()
     return new Emulator(identity, ended, () => undefined)
   }
@@ -98,7 +98,7 @@ export class Emulator {
 
   /** Stops watching a process that goes on. */
   release(): void {
-    this.#stopLooking()
+    this.#stopPolling()
   }
 }
 
@@ -124,7 +124,7 @@ async function lastLines(folder: string, count: number): Promise<string[]> {
  * Kills QEMU when this process is gone, even by SIGKILL: a shell waits on a pipe that only this process holds. When
  * QEMU ends first, the shell gets a line and kills nothing, because the PID may have been reused by then.
  */
-function guard(child: ChildProcess): void {
+function killOnExit(child: ChildProcess): void {
   const script = 'read -r line && exit 0; kill -KILL "-$1" 2>/dev/null'
   const keeper = spawn('/bin/sh', ['-c', script, 'sh', String(child.pid)], {
     stdio: ['pipe', 'ignore', 'ignore'],

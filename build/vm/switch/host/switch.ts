@@ -67,7 +67,7 @@ export class Switch {
   /** Ports that got frames since they were last written. */
   readonly #unwritten = new Set<Link>()
   readonly #startMs = performance.now()
-  readonly #look: NodeJS.Timeout
+  readonly #pollTimer: NodeJS.Timeout
   #control: ControlServer | undefined
   #timer: { dueMs: number; handle: NodeJS.Timeout } | undefined
   /** Requests are handled one at a time. */
@@ -85,7 +85,7 @@ export class Switch {
     this.ended = new Promise(resolve => {
       this.#end = resolve
     })
-    this.#look = setInterval(() => void this.#checkFolder(folder), FOLDER_POLL_MS)
+    this.#pollTimer = setInterval(() => void this.#checkFolder(folder), FOLDER_POLL_MS)
   }
 
   /**
@@ -197,7 +197,7 @@ export class Switch {
   }
 
   async #stop(): Promise<void> {
-    clearInterval(this.#look)
+    clearInterval(this.#pollTimer)
     clearTimeout(this.#timer?.handle)
     for (const name of [...this.#ports.keys()]) await this.#remove(name)
     await this.#control?.close()

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { type RevocationList, readRevocationLists } from '#lib/tls/revoked.ts'
 import { overdueProblem, validityProblem } from '#lib/tls/validity.ts'
 
-const LOOK_MS = 3_600_000
-const DAY_MS = 24 * LOOK_MS
+const CHECK_MS = 3_600_000
+const DAY_MS = 86_400_000
 
 /**
  * `ExpiryWatch` warns once a day before a certificate of this process expires. Afterwards the errors appear on the
@@ -22,7 +22,7 @@ export class ExpiryWatch {
     this.#paths = [...new Set(paths)]
     this.#log = log
     this.#check()
-    this.#timer = setInterval(() => this.#check(), LOOK_MS)
+    this.#timer = setInterval(() => this.#check(), CHECK_MS)
     this.#timer.unref()
   }
 

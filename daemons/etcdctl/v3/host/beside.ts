@@ -82,11 +82,11 @@ export class Beside {
     this.#call?.close()
   }
 
-  async #find(look: (client: V3Client, call: Call) => Promise<boolean>): Promise<Finding> {
+  async #find(probe: (client: V3Client, call: Call) => Promise<boolean>): Promise<Finding> {
     try {
       this.#call ??= openCall({ globals: GLOBAL_FLAGS, applyVariables }, [], this.#flags, this.#io)
       this.#client ??= this.#call.connect({ failsFast: true })
-      return { is: (await look(await this.#client, this.#call)) ? 'found' : 'missing' }
+      return { is: (await probe(await this.#client, this.#call)) ? 'found' : 'missing' }
     } catch (error) {
       if (isAbsent(error)) return { is: 'absent' }
       const reason = error instanceof Failure ? error.text.replace(/^Error: /, '').trimEnd() : describe(error)

@@ -1,7 +1,7 @@
 import { describeFailure, UserError } from '../../errors.ts'
 import { KINDS, PIPE, readTlsFiles, type TlsContents, type TlsPaths, versionOf } from './files.ts'
 
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 /** The most problems that are logged between two good states of the files. */
 const PROBLEMS_MAX = 16
 
@@ -17,7 +17,7 @@ export interface RenewalOptions {
 /**
  * `Renewal` follows the TLS files of a running program, until `close`. While they are renewed, files may be missing,
  * unreadable, half written or from different pairs. The program then keeps what it has, each problem is logged once,
- * and the files are tried again at every look.
+ * and the files are tried again at every poll.
  */
 export class Renewal {
   readonly #options: RenewalOptions
@@ -32,7 +32,7 @@ export class Renewal {
     this.#options = options
     this.#current = options.current
     this.#files = KINDS.flatMap(kind => options.paths[kind] || [])
-    if (this.#files.length > 0) this.#timer = setInterval(() => this.look(), LOOK_MS).unref()
+    if (this.#files.length > 0) this.#timer = setInterval(() => this.look(), POLL_MS).unref()
   }
 
   /** Looks at the files now. It never throws. */

@@ -27,12 +27,12 @@ export interface FollowerOptions {
   troubles: Troubles
   /** Called when `listing` or `drained` may have changed. */
   onChange: () => void
-  /** Replaces `LOOK_MS`. */
+  /** Replaces `POLL_MS`. */
   lookMs?: number | undefined
 }
 
-/** The interval for looking whether Docker runs, and the time until a listing is repeated. */
-const LOOK_MS = 1_000
+/** The interval for polling whether Docker runs, and the time until a listing is repeated. */
+const POLL_MS = 1_000
 /** A Docker that hangs must not hold up the mesh, for which etcd waits. */
 const START_MS_MAX = 5_000
 const NAME_OR_ID = /^[a-zA-Z0-9][\w.-]{0,254}$/
@@ -110,7 +110,7 @@ export class DockerFollower {
   }
 
   async #run(started: () => void): Promise<void> {
-    const { troubles, lookMs = LOOK_MS } = this.#options
+    const { troubles, lookMs = POLL_MS } = this.#options
     const { signal } = this.#ending
     while (!signal.aborted) {
       await troubles.attempt("follow Docker's events", () => this.#follow(started))
@@ -167,7 +167,7 @@ export class DockerFollower {
 
   #listLater(): void {
     clearTimeout(this.#again)
-    this.#again = setTimeout(() => void this.#list(false), this.#options.lookMs ?? LOOK_MS)
+    this.#again = setTimeout(() => void this.#list(false), this.#options.lookMs ?? POLL_MS)
   }
 
   async #read(): Promise<void> {
