@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import type { Binary } from './binary.ts'
 
 export interface BinaryMeasure {
@@ -37,10 +38,7 @@ export async function measureBinary(
 async function timeStart(path: string, program: string): Promise<number> {
   const begin = performance.now()
   const child = spawn(path, ['--help'], { argv0: program, stdio: 'ignore' })
-  const status = await new Promise<number | null>((resolve, reject) => {
-    child.on('error', reject)
-    child.on('exit', resolve)
-  })
+  const [status] = await once(child, 'exit')
   if (status !== 0) throw new Error(`${program} --help of ${path} exited with status ${status}`)
   return performance.now() - begin
 }

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { constants } from 'node:os'
 import { UserError } from '#lib/errors.ts'
 import { shellQuote } from '../../vm/machine/arguments.ts'
@@ -75,8 +76,6 @@ async function runPlain(program: ProgramCommand, cwd: string, signal: AbortSigna
   const child = spawn(program.file, program.args, { cwd, env: program.env, stdio: 'inherit' })
   const stop = () => child.kill('SIGTERM')
   signal.addEventListener('abort', stop)
-  return await new Promise<number>((resolve, reject) => {
-    child.on('error', reject)
-    child.on('exit', (code, ended) => resolve(ended ? 128 + constants.signals[ended] : (code ?? 1)))
-  })
+  const [code, killer] = await once(child, 'exit')
+  return killer ? 128 + constants.signals[killer as NodeJS.Signals] : (code ?? 1)
 }

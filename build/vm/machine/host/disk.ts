@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { constants, existsSync } from 'node:fs'
 import { copyFile, link, rename, rm, stat, utimes } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -110,10 +111,7 @@ export async function qemuImg(folder: string, words: string[], programs: Program
   child.stderr.on('data', chunk => {
     stderr += chunk
   })
-  const code = await new Promise<number | null>((resolve, reject) => {
-    child.on('error', reject)
-    child.on('close', resolve)
-  })
+  const [code] = await once(child, 'close')
   if (code === 0) return stdout
   throw new UserError(`qemu-img ${words.join(' ')} failed in ${folder}: ${stderr.trim()}`)
 }
