@@ -126,7 +126,7 @@ async function judgeKeys(
   const { settings, exposedBy } = folder
   const isAsked = losesKeys(cluster, settings) || (rotates && builderOf(settings) !== undefined)
   if (!isAsked && exposedBy === undefined) return 'keep'
-  const lack = await releases.missingKeysError('root')
+  const lack = await releases.whyNoKeys('root')
   if (lack === undefined) return 'rotate'
   if (!isAsked) return 'wait'
   throw new UserError(lack.message, `${lack.hint}, which also does all that this command would`)

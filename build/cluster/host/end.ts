@@ -128,7 +128,7 @@ export async function whyNoStart(
   // The builder would ask for the keys only when the servers are installed.
   const lack =
     folder.settings.builder === 'cluster'
-      ? describeFailure(await releases.missingKeysError('release', 'channel'))
+      ? describeFailure(await releases.whyNoKeys('release', 'channel'))
       : undefined
   const trusted = await folder.trusted()
   const reasons = lack === undefined ? [] : [lack]

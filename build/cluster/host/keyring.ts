@@ -1,5 +1,6 @@
 // The cluster's private keys on this computer, and what to do without them.
 
+import { homedir } from 'node:os'
 import { join } from 'node:path'
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
@@ -20,8 +21,18 @@ interface KeyFolders {
 
 export const ROOT_DAYS = 3650
 
-/** `missingKeysError` returns the error for a computer that lacks the key of one of these roles. It opens none. */
-export async function missingKeysError(
+/** `homeFolders` returns where this user has a cluster's private keys, and its releases. */
+export function homeFolders(id: string): { keys: string; path: string } {
+  const { XDG_CONFIG_HOME: config, XDG_DATA_HOME: data } = process.env
+  const own = `orlop/clusters/${id}`
+  return {
+    keys: join(config || join(homedir(), '.config'), own),
+    path: join(data || join(homedir(), '.local/share'), own),
+  }
+}
+
+/** `whyNoKeys` returns the error for a computer that lacks the key of one of these roles. It opens none. */
+export async function whyNoKeys(
   { shared, own }: KeyFolders,
   roles: readonly RoleName[],
 ): Promise<UserError | undefined> {
@@ -43,7 +54,7 @@ export async function openRoles(
   roles: readonly RoleName[],
   passphrases: Passphrases,
 ): Promise<Keyring> {
-  const lack = await missingKeysError(folders, roles)
+  const lack = await whyNoKeys(folders, roles)
   if (lack !== undefined) throw lack
   const keyring = (await Keyring.read(folders.shared, [folders.own]))!
   try {

@@ -94,7 +94,7 @@ export async function keyTroubles(
   { folder, releases }: Session,
   cluster: readonly Surveyed[],
 ): Promise<{ problems: string[]; notes: string[] }> {
-  const lack = await releases.missingKeysError('root').catch((error: unknown) => {
+  const lack = await releases.whyNoKeys('root').catch((error: unknown) => {
     if (describeFailure(error) === undefined) throw error
     return new UserError(`the keys cannot be read: ${describeFailure(error)}`)
   })

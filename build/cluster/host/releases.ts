@@ -1,5 +1,4 @@
 import { copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
-import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Arch } from '#lib/architecture.ts'
 import { UserError } from '#lib/errors.ts'
@@ -33,11 +32,12 @@ import type { Folder } from './folder.ts'
 import { saveInstallerFiles, systemIn, withKeptWarnings } from './installer.ts'
 import {
   adoptFormerRoots,
+  homeFolders,
   makeRootKey,
-  missingKeysError,
   openRoles,
   ROOT_DAYS,
   revokedReleases,
+  whyNoKeys,
 } from './keyring.ts'
 
 export const CHANNEL = 'stable'
@@ -81,10 +81,9 @@ export class Releases {
     progress: Progress,
     places?: { keys: string; path: string },
   ) {
-    const { XDG_CONFIG_HOME: config, XDG_DATA_HOME: data } = process.env
-    const own = `orlop/clusters/${folder.settings.id}`
-    this.keys = places?.keys ?? join(config || join(homedir(), '.config'), own)
-    this.path = places?.path ?? join(data || join(homedir(), '.local/share'), own)
+    const home = homeFolders(folder.settings.id)
+    this.keys = places?.keys ?? home.keys
+    this.path = places?.path ?? home.path
     this.#folder = folder
     this.#passphrases = passphrases
     this.#progress = progress
@@ -128,7 +127,7 @@ export class Releases {
     return version && keyring ? await readContents(this.path, version, keyring, this.arch) : undefined
   }
 
-  /** Checks for fixes, and returns the packages that the next release would have. */
+  /** Checks for fixes, and builds nothing. */
   look(runner: BuildRunner, packages: FixCheckOptions): Promise<FixCheck> {
     const job = { version: '0.0.0', isQuick: false, packages, isLookOnly: true }
     return this.#build(runner, job, async ({ look: check }) => {
@@ -155,23 +154,19 @@ export class Releases {
     const contents = await this.contentsOf(before)
     // A release that is lost may be above the last one here, which machines would then never take.
     const last = before &&
-      before === highest && {
-        version: before,
-        system: await systemIn(this.#installerFolder(before)),
-        contents,
-      }
+      before === highest && { version: before, system: await systemIn(this.#installer(before)), contents }
     const wanted =
       'contents' in packages ? packages : { baseline: contents, isFirst: highest === undefined, ...packages }
     const job = { version, isQuick, packages: wanted, last: last || undefined }
     return await this.#build(runner, job, async ({ slot, look: check, warnings: found = [] }, at) => {
       if (wanted !== packages) for (const line of lookLines(check)) this.#progress.note(line)
-      const warnings = slot ? found : await withKeptWarnings(this.#installerFolder(before!), found)
+      const warnings = slot ? found : await withKeptWarnings(this.#installer(before!), found)
       for (const { what, why } of warnings) this.#progress.note(`${what}: ${why}`)
       onWarnings?.(warnings)
       if (slot === undefined) return before!
       await replaceFile(join(this.path, DRAFT_FILE), version)
       // The release's own folder comes last, and says that all is there.
-      await saveInstallerFiles(this.#installerFolder(version), at, slot.system, warnings)
+      await saveInstallerFiles(this.#installer(version), at, slot.system, warnings)
       const bytesOf = async (name: string) => ({ kind: 'bytes' as const, bytes: await readFile(at(name)) })
       const parts = {
         ...slot,
@@ -210,7 +205,7 @@ export class Releases {
     const contents = await this.contentsOf(job.version)
     const packages = contents ? { contents, changes: [], notes: '', warnings: [] } : { isLocked: true }
     await this.#build(runner, { ...job, packages }, async ({ slot }, at) => {
-      if (slot?.system !== (await systemIn(this.#installerFolder(job.version))))
+      if (slot?.system !== (await systemIn(this.#installer(job.version))))
         throw new UserError(
           `this computer builds another system than release ${job.version}`,
           'run `orlop cluster update` first',
@@ -270,7 +265,7 @@ export class Releases {
     const offered = await this.offered()
     // Without a channel nothing vouches for a release of revoked keys, and it would stop every later signing.
     const spent =
-      offered.length === 0 ? await revokedReleases(this.#keyFolders, this.arch) : await this.versions()
+      offered.length === 0 ? await revokedReleases(this.#folders, this.arch) : await this.versions()
     await this.offer(spent.filter(one => !offered.includes(one)))
   }
 
@@ -280,18 +275,18 @@ export class Releases {
   }
 
   /** Returns the error for keys that this computer lacks, if any. It asks and changes nothing. */
-  missingKeysError(...roles: RoleName[]): Promise<UserError | undefined> {
-    return missingKeysError(this.#keyFolders, roles)
+  whyNoKeys(...roles: RoleName[]): Promise<UserError | undefined> {
+    return whyNoKeys(this.#folders, roles)
   }
 
   /** Replaces all keys, without the old root key. @param versions of the root documents that machines have */
   async rekey(versions: readonly number[]): Promise<void> {
-    await makeRootKey(this.#keyFolders, versions, this.#passphrases)
+    await makeRootKey(this.#folders, versions, this.#passphrases)
   }
 
   /** Is `renew` for releases and a channel that keys of a former chain have signed. */
   async resign(): Promise<void> {
-    await adoptFormerRoots(this.#keyFolders)
+    await adoptFormerRoots(this.#folders)
     await this.renew()
   }
 
@@ -323,16 +318,16 @@ export class Releases {
     await rm(join(this.path, DRAFT_FILE), { force: true })
   }
 
-  get #keyFolders() {
+  get #folders() {
     return { shared: this.#folder.keys, own: this.keys, releases: this.path }
   }
 
   async #open(...roles: RoleName[]): Promise<Keyring> {
     await this.ensureKeys()
-    return await openRoles(this.#keyFolders, roles, this.#passphrases)
+    return await openRoles(this.#folders, roles, this.#passphrases)
   }
 
-  #installerFolder(version: string): string {
+  #installer(version: string): string {
     return join(this.path, kitFolder(version))
   }
 

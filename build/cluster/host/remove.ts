@@ -88,7 +88,7 @@ async function removeAmong(
   const step = stepFor(session, cluster, name)
   const moves = settings.updateServer !== folder.settings.updateServer
   const isBuilder = builderOf(folder.settings) === name
-  const lack = isBuilder ? await releases.missingKeysError('root') : undefined
+  const lack = isBuilder ? await releases.whyNoKeys('root') : undefined
   const listing = await listApps(session, etcdHost.machine, options)
   refuse([
     ...(step.kind === 'wait' ? [`${step.why}; mend or remove that machine first`] : []),

@@ -176,7 +176,7 @@ export class World {
         path,
         make,
         ...{ offer: nothing, forget: nothing, unlock: nothing, needRootKey: nothing, dropDraft: nothing },
-        missingKeysError: nothing,
+        whyNoKeys: nothing,
         offered: async () => [VERSION],
         versions: async () => [VERSION],
         rotate: async () => void (life.isKilled || this.keys++),
