@@ -30,7 +30,7 @@ async function move(world, name, build) {
 t.setTimeout(120_000)
 
 t.test(
-  "PostgreSQL's next minor version arrives after a point, and its next major version is held",
+  "PostgreSQL's next minor version arrives after a backup, and its next major version is held",
   async t => {
     for (const isOlder of [false, true]) {
       const world = await openWorld(t)
@@ -189,7 +189,7 @@ t.test("a person's last revision is kept through any number of updates, and no l
   t.strictSame(kept(), [12, 19, 20, 21, 22, 23], 'a rollback to an automatic one does not end that')
 })
 
-t.test('an update goes no further without its point, and its failure names the restore', async t => {
+t.test('an update goes no further without its backup, and its failure names the restore', async t => {
   const world = await openWorld(t, { db: DATA, web: { ...waiting('0'), depends_on: after('db') } })
   world.publish('web:1', { version: 'second' })
   world.lead()
@@ -197,7 +197,7 @@ t.test('an update goes no further without its point, and its failure names the r
   const [app, { view }] = [world.apps.get('shop'), world]
   const afterTask = task => next(app, view, Object.assign(new Timers(app, 0), { task })).head
   const { made } = app.head
-  t.match(afterTask({ made }), { phase: 'returning', failure: { reason: 'it made no point of the data' } })
+  t.match(afterTask({ made }), { phase: 'returning', failure: { reason: 'it made no backup of the data' } })
   const head = afterTask({ made, point: '7' })
   t.match(head, { phase: 'rolling', point: '7' })
 

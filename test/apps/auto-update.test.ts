@@ -194,7 +194,7 @@ test('a moved tag of a private registry arrives without a lost request, and a br
   t.notMatch(laptop.printed + cluster.log + (await etcd.keys.get(KEY)).node.value, SECRET)
 })
 
-test("PostgreSQL's next major version is held, and a minor one has its point and its alert", async t => {
+test("PostgreSQL's next major version is held, and a minor one has its backup and its alert", async t => {
   const rig = await BackupCluster.open(t, { machines: 2, minuteMs: ROUND_MS })
   const { cluster, laptop, fleetctl } = rig
   const [{ publish, age, shop }, hooks] = [await toolsOf(t, cluster), await Hooks.open()]

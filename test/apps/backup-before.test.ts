@@ -33,13 +33,13 @@ async function brokenInto() {
 }
 
 t.test(
-  'it takes the last point before the time, keeps its own password, and only reads the old place',
+  'it takes the last backup before the time, keeps its own password, and only reads the old place',
   async t => {
     const { world, fresh, plan, recover } = await brokenInto()
     const old = snapshotsAt(world, OFFSITE)
     t.match(
       (await plan()).notes.join('\n'),
-      /^--from is the place that the intruder.*\nshop has later points/,
+      /^--from is the place that the intruder.*\nshop has later backups/,
     )
     t.strictSame(snapshotsAt(world, NEW), [], 'a plan writes nothing')
     t.strictSame([await recover(), fresh.home.data], [undefined, world.made[2].files])
@@ -60,23 +60,23 @@ t.test('whichever step fails, the same command goes on', async t => {
   )
 })
 
-t.test('a point that is forged after the plan is not taken', async t => {
+t.test('a backup that is forged after the plan is not taken', async t => {
   const { world, fresh, plan, carryOut } = await brokenInto()
   const shown = await plan()
   const [, , sound] = world.offsite.listed()
   world.offsite.save({ ...sound, tags: ['number=9', 'generation=0', 'revision=1', 'whole'] })
-  t.match(await carryOut(shown), 'the points have changed since the plan')
+  t.match(await carryOut(shown), 'the backups have changed since the plan')
   t.equal(fresh.app, undefined)
 })
 
-t.test('it needs a new cluster, and a point of that time', async t => {
+t.test('it needs a new cluster, and a backup of that time', async t => {
   const { world, cluster, plan } = await brokenInto()
   const [drill, used] = [world.addCluster(1), await world.addCluster(1).deploy({ hasOffsite: false })]
   await drill.recover(true)
   for (const one of [cluster, drill])
     t.match(await reasonOf(() => plan({}, one)), 'has the password of the old backups')
   t.match(await reasonOf(() => plan({}, used)), 'needs a cluster without apps')
-  t.match(await reasonOf(() => plan({ before: 1 })), 'has no whole point of a cluster from before 1970')
+  t.match(await reasonOf(() => plan({ before: 1 })), 'has no whole backup of a cluster from before 1970')
   t.match(await reasonOf(() => plan({ before: undefined })), 'must be a time in the past')
 })
 

@@ -61,7 +61,7 @@ t.test("with restic's server", LONG, async t => {
   await old.setKey('/_orlop/alerts/settings', 'known to the intruder')
   await old.setKey('/_orlop/acme/shop.test', 'known to the intruder')
   const [to, since] = ['fleetctl backups --to $REST/shop --kit shop.kit', Date.now()]
-  t.match(await shell(to), /^0 .*\nprotected: .*\nnote: the cluster removes no old points there/s)
+  t.match(await shell(to), /^0 .*\nprotected: .*\nnote: the cluster removes no old backups there/s)
   t.match(await shell('fleetctl backup shop'), /^0 .*and off-site\n$/s)
   await untilKeysAreOffsite(desk, old, since)
 
@@ -89,7 +89,7 @@ t.test("with restic's server", LONG, async t => {
   await desk.restic(kit, 'apps.shop', 'restic forget --keep-last 1 --group-by ""')
   t.match(
     await shell('fleetctl backups shop --delete --yes'),
-    /^0 All points of shop will be deleted at core-02: .*is append-only.*are deleted: core-02\n$/s,
+    /^0 All backups of shop will be deleted at core-02: .*is append-only.*are deleted: core-02\n$/s,
   )
   const lacking = async () => [...new Set([...sound, forged]).difference(new Set(await snapshots()))]
   t.strictSame(await lacking(), [], 'nobody deletes there')
@@ -114,7 +114,7 @@ t.test("with restic's server", LONG, async t => {
   t.equal(await desk.said(files, variables), copy, 'the copy is only read')
 
   await desk.said(await example('export RESTIC_PASSWORD'), variables)
-  t.strictSame(await lacking(), [forged], 'the owner prunes only the point that is dated 2020')
+  t.strictSame(await lacking(), [forged], 'the owner prunes only the backup that is dated 2020')
   await rm(`${variables.FOLDER}/apps.shop`, { recursive: true })
   t.match(await shell(`fleetctl backup shop || ${to} && fleetctl backup shop`), /^0 .*and off-site\n$/s)
 })

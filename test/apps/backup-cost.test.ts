@@ -24,7 +24,7 @@ const rowOf = async ({ cluster }: Story) => (await cluster.ask('')).apps[0]
 /** Each point has one new blob. The first also has the picture and the manifest. */
 const copies = ({ world }: Story): number => world.offsite.added / BLOB_BYTES - 2
 
-t.test('the last point of each interval goes off-site, and the others never do', async t => {
+t.test('the last backup of each interval goes off-site, and the others never do', async t => {
   const story = await withInterval(t, '6h')
   await run(story, DAY)
   t.strictSame(timesIn(story.world.offsite), ['00:02', '05:47', '11:47', '17:47', '23:47'])
@@ -39,7 +39,7 @@ t.test('the last point of each interval goes off-site, and the others never do',
   t.strictSame([story.world.violations, await story.cluster.troubles()], [[], {}])
 })
 
-t.test('a point by hand and the first after a restore go at once', async t => {
+t.test('a backup by hand and the first after a restore go at once', async t => {
   const story = await withInterval(t, '24h')
   const { cluster, world } = story
   await run(story, HOUR)
@@ -51,7 +51,7 @@ t.test('a point by hand and the first after a restore go at once', async t => {
   t.strictSame(namesIn(world.offsite), ['1g0', '6g0', '10g0', '11g1', '12g2'])
 })
 
-t.test('the last point of a dead home goes when its interval ends', async t => {
+t.test('the last backup of a dead home goes when its interval ends', async t => {
   const story = await withInterval(t, '6h')
   await run(story, HOUR)
   story.cluster.home.isUp = false
@@ -125,7 +125,7 @@ t.test('a full backup machine deletes nothing that was passed over until off-sit
   t.equal(namesIn(world.offsite).length, 17)
 })
 
-t.test('a single machine sends each point, and is measured and overdue by that', async t => {
+t.test('a single machine sends each backup, and is measured and overdue by that', async t => {
   const story = await withInterval(t, '6h', { size: 1 })
   await run(story, 2 * HOUR)
   const row = await rowOf(story)

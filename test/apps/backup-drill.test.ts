@@ -43,12 +43,12 @@ t.test('recover refuses a cluster that has apps', async t => {
   t.match(await cluster.recover(false), 'needs a cluster without apps')
 })
 
-t.test('a drill that is made real gets the newer data, and none of its points goes off-site', async t => {
+t.test('a drill that is made real gets the newer data, and none of its backups goes off-site', async t => {
   for (const size of [1, 2]) {
     const { world, cluster, drill, newest } = await drilled(size)
     world.destroy(cluster)
     t.match(await drill.ask('/recover', { ...request, isPlan: true }), {
-      lines: [/keys/, /^shop will be restored to .*point 3.*its present data/],
+      lines: [/keys/, /^shop will be restored to .*backup 3.*its present data/],
       isStillTrial: true,
     })
     t.strictSame([await drill.recover(false), drill.home.data], [undefined, newest])
@@ -78,7 +78,7 @@ t.test('whichever step of that fails, it stays a drill until it has the real dat
   )
 })
 
-t.test('without newer points it keeps its data, unless an older release has begun it', async t => {
+t.test('without newer backups it keeps its data, unless an older release has begun it', async t => {
   for (const isOlder of [false, true]) {
     const { world, drill, newest } = await drilled(2, false)
     const { data } = drill.home
@@ -89,7 +89,7 @@ t.test('without newer points it keeps its data, unless an older release has begu
   }
 })
 
-t.test("the real cluster's point is meant if one of the drill has its name", async t => {
+t.test("the real cluster's backup is meant if one of the drill has its name", async t => {
   const { world, cluster, drill } = await drilled(1, false)
   await cluster.transfer('restore', { point: '1' })
   cluster.write(ROWS)
@@ -112,7 +112,7 @@ t.test('a drill cannot be pointed at the real place', async t => {
   t.strictSame([await drill.recover(false), drill.home.data], [undefined, world.made[2].files])
 })
 
-t.test('recover passes over damaged keys, and offers the older point of an app', async t => {
+t.test('recover passes over damaged keys, and offers the older backup of an app', async t => {
   const { world, cluster } = await begin(t)
   cluster.saveKeys()
   cluster.saveKeys()
@@ -122,8 +122,8 @@ t.test('recover passes over damaged keys, and offers the older point of an app',
   }
   const fresh = world.addCluster(1)
   t.match(await fresh.ask('/recover', request), {
-    notes: [/^the cluster's point of .* is damaged/],
-    failures: [/^shop: its point 3 cannot be read: .*fleetctl restore shop 2 restores/],
+    notes: [/^the cluster's backup of .* is damaged/],
+    failures: [/^shop: its backup 3 cannot be read: .*fleetctl restore shop 2 restores/],
   })
   t.strictSame(
     [await fresh.transfer('restore', { point: '2' }), fresh.home.data],
@@ -131,12 +131,12 @@ t.test('recover passes over damaged keys, and offers the older point of an app',
   )
 })
 
-t.test('recover says that a newer point may be unreadable', async t => {
+t.test('recover says that a newer backup may be unreadable', async t => {
   const { world, cluster } = await begin(t)
   cluster.saveKeys()
   world.offsite.listed().at(-1).isUnreadable = true
   const { lines, notes } = await world.addCluster(1).ask('/recover', { ...request, isPlan: true })
-  t.match([lines[1], notes[0]], [/point 2/, /^shop: a point at off-site is too damaged to be listed/])
+  t.match([lines[1], notes[0]], [/backup 2/, /^shop: a backup at off-site is too damaged to be listed/])
 })
 
 t.test('a login that expires is refused', async t => {

@@ -54,7 +54,7 @@ for (const step of ['copy', 'unpack', 'save', 'swap'])
 for (const step of ['unpack', 'save'])
   t.test(`a restore, at ${step}`, LONG, async t => {
     await site.write(home, `before ${step}`)
-    const [, point] = /point (\d+)/.exec(await fleetctl('backup shop'))
+    const [, point] = /backup (\d+)/.exec(await fleetctl('backup shop'))
     t.match(await fleetctl(`restore -y --no-block shop ${point}`), /^0 /)
     await killAt(step)
     t.match(await cluster.settled('shop'), { phase: 'running', failure: undefined })

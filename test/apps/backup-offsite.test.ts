@@ -53,7 +53,7 @@ t.test('a new cluster of another size and API recovers from the kit alone', LONG
 
   t.match(await old.fleetctl(`backups --to ${url} --kit ${kit}`), /^0 .*Keep .*shop.kit outside the cluster/s)
   t.equal((await stat(kit)).mode & 0o777, 0o600)
-  t.match(await old.fleetctl('backup shop'), /^0 .*shop: point \d is on core-01 and off-site\n$/s)
+  t.match(await old.fleetctl('backup shop'), /^0 .*shop: backup \d is on core-01 and off-site\n$/s)
   await old.row((_, { cluster }) => cluster.offsite)
   t.equal(
     await restic(kit, 'apps.shop', 'dump', '--tag', 'whole', 'latest', '/volumes/shop_db/rows'),
@@ -124,7 +124,7 @@ t.test('a new cluster of another size and API recovers from the kit alone', LONG
   await fresh.write(1, 'four rows')
   t.match(
     await fresh.fleetctl('backup shop'),
-    /^0 .*point \d is off-site\n$/s,
+    /^0 .*backup \d is off-site\n$/s,
     'a single machine writes there itself',
   )
   await old.write(2, 'the old cluster runs again')

@@ -75,7 +75,7 @@ async function home(t: Test) {
   return { root, data, repository, point, rows, wrap }
 }
 
-t.test('the pause needs no repository, and its point arrives whole after the thaw', SLOW, async t => {
+t.test('the pause needs no repository, and its backup arrives whole after the thaw', SLOW, async t => {
   const { root, data, repository, point, rows } = await home(t)
   const first = await point()
   t.equal(await rows(first.id), 'before\n', first.error)
@@ -111,9 +111,9 @@ t.test('a slow first pass is followed by one that needs no network', SLOW, async
   t.match(await readFile(`${root}/systemd.log`, 'utf8'), /^pass\npass\n.*freeze.*\npass\nsystemctl thaw/s)
 })
 
-t.test('no point is made by an upload that only seems to succeed', SLOW, async t => {
+t.test('no backup is made by an upload that only seems to succeed', SLOW, async t => {
   const { repository, point, wrap } = await home(t)
   await wrap('case "$*" in *" copy "*) exit 0;; esac')
-  t.match(await point(), { error: 'point 1 has not arrived at off-site', wasFrozen: true })
+  t.match(await point(), { error: 'backup 1 has not arrived at off-site', wasFrozen: true })
   t.strictSame(await repository.wholePoints(), [])
 })

@@ -31,7 +31,7 @@ t.test('damage with a dead home and no other copy costs nothing, and is listed',
   t.strictSame([namesIn(own(story)), [...own(story).packs.keys()]], [['1g0!', '2g0!', '3g0!'], packs])
   t.equal(
     (await cluster.troubles())['backup damage shop'],
-    'a check found damage at core-02. 3 of 3 points there are damaged, and are kept until fleetctl backups shop --delete-damaged. Nothing is repaired while no other place has these points, and the home is unreachable. Check its disk',
+    'a check found damage at core-02. 3 of 3 backups there are damaged, and are kept until fleetctl backups shop --delete-damaged. Nothing is repaired while no other place has these backups, and the home is unreachable. Check its disk',
   )
   t.match((await cluster.ask('/apps/shop/points', {})).points[0], {
     places: ['core-02'],
@@ -39,7 +39,7 @@ t.test('damage with a dead home and no other copy costs nothing, and is listed',
   })
 })
 
-t.test('a point that reads all files heals the older ones', async t => {
+t.test('a backup that reads all files heals the older ones', async t => {
   const story = await begin(t, { hasOffsite: false })
   const { cluster } = story
   await cluster.ask('/policy', { every: '168h' })
@@ -50,7 +50,7 @@ t.test('a point that reads all files heals the older ones', async t => {
   t.strictSame(namesIn(own(story)), [...THREE, '4g0'])
   t.match(
     (await cluster.troubles())['backup damage shop'],
-    '3 of 4 points there were damaged, and are healed',
+    '3 of 4 backups there were damaged, and are healed',
   )
   await live(cluster, MINUTE)
   t.equal(cluster.records.get('home.shop').last.number, 4, 'once')
@@ -95,7 +95,7 @@ t.test('two damaged copies heal each other, and a lost pack or index is no obsta
   t.strictSame([namesIn(local), namesIn(world.offsite), local.reads(rows[2])], [THREE, THREE, true])
 })
 
-t.test('points that keep failing bring a check, which rebuilds the index', async t => {
+t.test('backups that keep failing bring a check, which rebuilds the index', async t => {
   const story = await begin(t)
   await story.cluster.ask('/policy', { every: '' })
   own(story).isIndexDamaged = true
@@ -122,7 +122,7 @@ t.test('damage stays on record while its place does not answer', async t => {
   t.equal((await keptAside(story.cluster.keeper)).length, 1)
 })
 
-t.test('a damaged point does not keep newer ones from going off-site', async t => {
+t.test('a damaged backup does not keep newer ones from going off-site', async t => {
   const story = await begin(t)
   const { world, cluster } = story
   await cluster.ask('/policy', { every: '' })
@@ -178,7 +178,7 @@ t.test('pruning waits for whatever may make it wrong', async t => {
   }
 })
 
-t.test('an export holds its point, and nothing is pruned during a check', async t => {
+t.test('an export holds its backup, and nothing is pruned during a check', async t => {
   const readers = {
     restore: ({ cluster }, point) => cluster.home.ask('/apps/shop/unpack', { point }),
     check: checkNow,
@@ -198,7 +198,7 @@ t.test('an export holds its point, and nothing is pruned during a check', async 
   }
 })
 
-t.test('a full disk costs no point; the next go to another machine, or off-site', async t => {
+t.test('a full disk costs no backup; the next go to another machine, or off-site', async t => {
   for (const [size, hasOffsite, place] of [
     [3, false, 'core-03'],
     [2, true, 'off-site'],
@@ -208,14 +208,14 @@ t.test('a full disk costs no point; the next go to another machine, or off-site'
     const { cluster } = story
     cluster.keeper.freePart = 0.21
     await live(cluster, HOUR)
-    t.match((await cluster.troubles())['backup room core-02'], 'will soon take no new points')
+    t.match((await cluster.troubles())['backup room core-02'], 'will soon take no new backups')
     cluster.keeper.freePart = 0.1
     for (let hours = 0; hours < 5; hours++) await live(cluster, HOUR)
     t.equal(namesIn(own(story)).length, 6)
     const failure = await reasonOf(() => cluster.ask('/apps/shop/point', {}))
     for (let hours = 0; hours < 3; hours++) await live(cluster, HOUR)
     if (place === 'off-site') {
-      t.match((await cluster.troubles())['backup room core-02'], 'new points go off-site only')
+      t.match((await cluster.troubles())['backup room core-02'], 'new backups go off-site only')
       t.ok(cluster.machines[1].stores.has('shop'), 'the second copy stays for a day')
       await live(cluster, DAY)
     }
@@ -266,14 +266,14 @@ t.test('a former backup machine keeps its repository on any doubt', async t => {
     'the new repository is damaged in a shared file': story =>
       damagePicture(story, story.next.stores.get('shop')),
     'a snapshot cannot be read': ({ former }) => (former.stores.get('shop').listed()[0].isUnreadable = true),
-    'a point is damaged here, and nowhere else': ({ former }) =>
+    'a backup is damaged here, and nowhere else': ({ former }) =>
       former.stores.get('shop').listed()[0].tags.push('damaged=1'),
     'the other machine has a release that reads nothing back': ({ next }) => {
       const ask = next.ask.bind(next)
       next.ask = (path, body) => ask(path, body).then(answer => (path.endsWith('collect') ? {} : answer))
     },
     'somebody reads': ({ former }) => former.ask('/site/shop/hold', { id: 'x' }),
-    'a point is being written here': during('check', ({ former }) =>
+    'a backup is being written here': during('check', ({ former }) =>
       former.stores.get('shop').save({
         time: '2027-01-01T00:00:00Z',
         tree: '',
@@ -309,19 +309,22 @@ t.test(
   },
 )
 
-t.test('points are not handed over to the disk of the data, and a short absence changes nothing', async t => {
-  const { cluster } = await begin(t, { hasOffsite: false })
-  const [home, other] = cluster.machines
-  await cluster.ask('/policy', { every: '' })
-  other.isUp = false
-  await live(cluster, 15 * MINUTE)
-  t.equal(cluster.keeper, other)
-  await live(cluster, 31 * MINUTE)
-  await cluster.ask('/policy', { every: 'off' })
-  other.isUp = true
-  for (let hours = 0; hours < 3; hours++) await live(cluster, HOUR)
-  t.strictSame([cluster.keeper === home, namesIn(other.stores.get('shop'))], [true, THREE])
-})
+t.test(
+  'backups are not handed over to the disk of the data, and a short absence changes nothing',
+  async t => {
+    const { cluster } = await begin(t, { hasOffsite: false })
+    const [home, other] = cluster.machines
+    await cluster.ask('/policy', { every: '' })
+    other.isUp = false
+    await live(cluster, 15 * MINUTE)
+    t.equal(cluster.keeper, other)
+    await live(cluster, 31 * MINUTE)
+    await cluster.ask('/policy', { every: 'off' })
+    other.isUp = true
+    for (let hours = 0; hours < 3; hours++) await live(cluster, HOUR)
+    t.strictSame([cluster.keeper === home, namesIn(other.stores.get('shop'))], [true, THREE])
+  },
+)
 
 t.test('a place that fails with status 0 is not believed', async t => {
   const story = await begin(t)
@@ -331,7 +334,7 @@ t.test('a place that fails with status 0 is not believed', async t => {
   world.offsite.fault = 'mute'
   t.match(
     (await cluster.ask('/apps/shop/point', {})).problems.offsite.why,
-    /point 10 has not arrived at off-site/,
+    /backup 10 has not arrived at off-site/,
   )
   t.not((await cluster.ask('')).apps[0].offsite.number, 10)
   await live(cluster, DAY, 'keeper')
@@ -349,7 +352,7 @@ t.test('an off-site repository that is gone is not made anew', async t => {
   t.equal(world.offsite, undefined)
 })
 
-t.test('an emptied volume is a trouble, and the point before it stays', async t => {
+t.test('an emptied volume is a trouble, and the backup before it stays', async t => {
   const story = await begin(t)
   const { cluster } = story
   await cluster.ask('/policy', { every: '', keep: '1h' })
@@ -357,14 +360,14 @@ t.test('an emptied volume is a trouble, and the point before it stays', async t 
   for (let hours = 0; hours < 6; hours++) await pass(11 * HOUR).then(() => cluster.look())
   t.match(await cluster.troubles(), {
     'backup shrunk shop':
-      'volume shop_db had 8.2 kB in point 3, and is empty now. If that is a mistake: fleetctl restore shop 3g0',
+      'volume shop_db had 8.2 kB in backup 3, and is empty now. If that is a mistake: fleetctl restore shop 3g0',
   })
   t.equal(await cluster.transfer('restore', { point: '3g0' }), undefined)
   await cluster.look()
   t.strictSame([await cluster.troubles(), Object.keys(cluster.home.data)], [{}, [PICTURE, ROWS]])
 })
 
-t.test('missing data and a former home make no point', async t => {
+t.test('missing data and a former home make no backup', async t => {
   const { world, cluster } = await begin(t, { size: 3 })
   const [former] = cluster.machines
   const { data } = former
@@ -383,7 +386,7 @@ t.test('missing data and a former home make no point', async t => {
   t.equal(world.made.length, count)
 })
 
-t.test('no point is made of data that is being deleted', async t => {
+t.test('no backup is made of data that is being deleted', async t => {
   const story = await begin(t)
   const { world, cluster } = story
   world.beforeStep = step =>

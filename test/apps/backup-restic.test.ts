@@ -92,13 +92,13 @@ t.test('one flipped bit and no other copy: all stays, and is restored without on
   const pack = await largePack(own)
   await flip(pack, 150_000)
   const before = await readFile(pack)
-  t.match(await check(), { kind: 'damaged', why: /2 of 2 points there are damaged, and are kept/ })
+  t.match(await check(), { kind: 'damaged', why: /2 of 2 backups there are damaged, and are kept/ })
   t.strictSame([await listOf(own), await readFile(pack)], [['2g0!', '1g0!'], before])
   await t.rejects(restore(own), /ciphertext verification failed/)
   t.strictSame(await restore(own, 'rename'), { lost: LOST, files: ['rows'], rows: '2 rows' })
 })
 
-t.test('a point that reads all files heals the older ones', SLOW, async t => {
+t.test('a backup that reads all files heals the older ones', SLOW, async t => {
   const { root, own, check, restore, backUp } = await machine(t, { isHomeUp: true })
   const pack = await largePack(own)
   await flip(pack, 150_000)
@@ -155,7 +155,7 @@ t.test('status 0 is no proof', SLOW, async t => {
   const [points, offsite] = [await own.points(), await create('off-site', `${root}/offsite`)]
   await t.rejects(
     offsite.copyFrom(own, [{ ...points[0], id: 'a'.repeat(64) }]),
-    /point 2 has not arrived at off-site/,
+    /backup 2 has not arrived at off-site/,
   )
   const mute = open('core-02', own.path, [
     'sh',

@@ -16,7 +16,7 @@ import { DAY, MINUTE } from './backup-sim/time.ts'
 const own = ({ cluster }) => cluster.keeper.stores.get('shop')
 
 t.test(
-  'whichever step of a restore fails, the app has the point or its own data, and neither is lost',
+  'whichever step of a restore fails, the app has the backup or its own data, and neither is lost',
   async t => {
     const prepare = async () => {
       const story = await begin(t, { hasOffsite: false })
@@ -78,7 +78,7 @@ t.test('nothing is saved or swapped under a running container', async t => {
   }
 })
 
-t.test('a container that starts during the last point fails a move', async t => {
+t.test('a container that starts during the last backup fails a move', async t => {
   const { world, cluster } = await begin(t)
   world.beforeStep = step =>
     void (step.startsWith('backup at') && Object.assign(cluster.home, { runs: true }))
@@ -161,14 +161,14 @@ t.test('a move reads all files from the next place after a try that has failed',
   t.strictSame([await cluster.transfer('move', { home: 'core-03' }), cluster.home.data], [undefined, data])
 })
 
-t.test('a point that is damaged everywhere names its files, and is restored only on request', async t => {
+t.test('a backup that is damaged everywhere names its files, and is restored only on request', async t => {
   const story = await begin(t, { hasOffsite: false })
   const { world, cluster } = story
   const { data } = cluster.home
   damagePicture(story, own(story))
   t.match(
     await cluster.transfer('restore'),
-    /^point 3 cannot be restored from any place \(core-02: \/volumes\/shop_db\/picture is damaged\); a check begins .*; fleetctl restore shop 3 --allow-damaged restores the other files; fleetctl restore shop 2 restores the point of /,
+    /^backup 3 cannot be restored from any place \(core-02: \/volumes\/shop_db\/picture is damaged\); a check begins .*; fleetctl restore shop 3 --allow-damaged restores the other files; fleetctl restore shop 2 restores the backup of /,
   )
   t.strictSame(cluster.home.data, data)
   t.match(await reasonOf(() => cluster.ask('/apps/shop/unpack', {})), 'picture is damaged', 'an export too')
@@ -190,7 +190,7 @@ t.test('a point that is damaged everywhere names its files, and is restored only
   t.equal((await cluster.ask('/machines', {}))[0].old[0].isHeld, false)
 })
 
-t.test('the plan says that a newer point may be unreadable', async t => {
+t.test('the plan says that a newer backup may be unreadable', async t => {
   const story = await begin(t, { hasOffsite: false })
   own(story).listed().at(-1).isUnreadable = true
   t.match((await story.cluster.ask('/apps/shop/restore', {})).notes[0], 'too damaged to be listed')
@@ -202,11 +202,11 @@ t.test('the plan says what is known to be damaged', async t => {
   await checkNow(story)
   t.match(
     (await story.cluster.ask('/apps/shop/restore', {})).notes[0],
-    /^point 3 is damaged at core-02, .* fleetctl restore shop 2 restores/,
+    /^backup 3 is damaged at core-02, .* fleetctl restore shop 2 restores/,
   )
 })
 
-t.test('the point of a later restore does not vouch for the old data of an earlier one', async t => {
+t.test('the backup of a later restore does not vouch for the old data of an earlier one', async t => {
   const story = await begin(t, { hasOffsite: false })
   const { world, cluster } = story
   cluster.write(ROWS)
@@ -218,7 +218,7 @@ t.test('the point of a later restore does not vouch for the old data of an earli
   t.strictSame([cluster.home.old.map(({ files }) => files), world.violations], [[data], []])
 })
 
-t.test('old data stays if its point lacks what is skipped', async t => {
+t.test('old data stays if its backup lacks what is skipped', async t => {
   const { cluster } = await begin(t)
   await cluster.ask('/policy', { app: 'shop', skip: ['db'], every: '15m' })
   await cluster.transfer('restore', { point: '1' })
@@ -226,7 +226,7 @@ t.test('old data stays if its point lacks what is skipped', async t => {
   t.equal(cluster.home.old.length, 1)
 })
 
-t.test('a restore that takes days and fills the disk keeps its point', async t => {
+t.test('a restore that takes days and fills the disk keeps its backup', async t => {
   const story = await begin(t, { size: 1, hasOffsite: false })
   const [{ world, cluster }, point] = [story, await addSurplus(story)]
   const before = namesIn(own(story))
@@ -240,13 +240,13 @@ t.test('a restore that takes days and fills the disk keeps its point', async t =
   t.strictSame([await cluster.transfer('restore', { point }), world.beforeStep], [undefined, undefined])
 })
 
-t.test('a deploy gets its point, or is stopped', async t => {
+t.test('a deploy gets its backup, or is stopped', async t => {
   const story = await begin(t)
   const { cluster } = story
   cluster.setHead({ ...cluster.app.head, phase: 'preparing', needsPoint: true })
   const guard = () => cluster.home.ask('/site/shop/guard', { revision: 1 })
   own(story).fault = 'down'
-  t.match(await reasonOf(guard), /^no point of the data could be made: .*--no-backup/)
+  t.match(await reasonOf(guard), /^no backup of the data could be made: .*--no-backup/)
   own(story).fault = undefined
   t.match(await guard(), { point: '5' })
 })

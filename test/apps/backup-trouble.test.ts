@@ -44,7 +44,7 @@ t.test('bad settings are refused in one line', LONG, async t => {
       '2 --to needs --kit FILE: nothing can be restored from there without that file',
     'backups --kit compose.yaml':
       '1 compose.yaml exists, and is not the kit of this cluster; name another file',
-    'backups shpo': '1 no app "shpo" has data or points; did you mean shop?',
+    'backups shpo': '1 no app "shpo" has data or backups; did you mean shop?',
     'move -y shop core-09': '1 "core-09" is not a machine that is up; name one of core-01, core-02, core-03',
     'restore shop': '2 there is no terminal to ask on; add --yes',
   }
@@ -63,7 +63,7 @@ t.test('bad settings are refused in one line', LONG, async t => {
   await site.row(({ test }) => test)
 })
 
-t.test('a pause that is too short fails the point, and thaws the app', LONG, async t => {
+t.test('a pause that is too short fails the backup, and thaws the app', LONG, async t => {
   const { root } = site.machine(1)
   await rm(`${root}/systemd.log`)
   await writeFile(`${root}/on-freeze`, 'sleep 1\n')
@@ -74,18 +74,18 @@ t.test('a pause that is too short fails the point, and thaws the app', LONG, asy
   )
   const calls = (await readFile(`${root}/systemd.log`, 'utf8')).replaceAll(/docker-\w+\.scope/g, 'SCOPE')
   t.match(calls, /--on-active=1000ms .*systemctl thaw SCOPE\nsystemctl freeze SCOPE\nsystemctl thaw SCOPE\n/)
-  t.match(await fleetctl('backups shop'), /^0 POINT.*\n1 .*\nsettings/)
+  t.match(await fleetctl('backups shop'), /^0 BACKUP.*\n1 .*\nsettings/)
   await rm(`${root}/on-freeze`)
   t.match(await fleetctl('backups shop --pause 5m'), /^0 /)
 })
 
-t.test('missing data fails the point, and with it a deploy', LONG, async t => {
+t.test('missing data fails the backup, and with it a deploy', LONG, async t => {
   await rename(site.volume(1), `${site.volume(1)}.away`)
   t.match(await fleetctl('backups --every 168h'), /^0 /)
   await write({ image: 'db:2' })
   t.match(
     await fleetctl('deploy -y'),
-    /^1 .*no point of the data could be made: volume shop_db is missing on core-01; .*--no-backup\n.*back at revision 1/s,
+    /^1 .*no backup of the data could be made: volume shop_db is missing on core-01; .*--no-backup\n.*back at revision 1/s,
   )
   await rename(`${site.volume(1)}.away`, site.volume(1))
 })
@@ -101,14 +101,14 @@ t.test('a damaged pack is one trouble, and is healed from off-site', LONG, async
   await file.write('four', 1 << 20)
   t.match(
     await fleetctl('backup --test shop'),
-    /^1 .*a check found damage at core-02\. \d of \d points there were damaged, and are healed/s,
+    /^1 .*a check found damage at core-02\. \d of \d backups there were damaged, and are healed/s,
   )
   t.strictSame(await troubles(), ['backup damage shop'])
   t.match(await fleetctl('backup --test shop'), /^0 .*test: db passed\n$/s)
   await untilTroubles()
 })
 
-t.test('a bucket that is down is one trouble, and gets the newest point when it is back', LONG, async t => {
+t.test('a bucket that is down is one trouble, and gets the newest backup when it is back', LONG, async t => {
   t.match(await fleetctl('backups --every 15m'), /^0 /)
   await server.stop()
   await untilTroubles('backup offsite')
@@ -123,7 +123,7 @@ t.test('a bucket that is down is one trouble, and gets the newest point when it 
   t.match(await fleetctl('backups --every 168h'), /^0 /)
 })
 
-t.test('a full backup machine forgets no point, and refuses new ones', LONG, async t => {
+t.test('a full backup machine forgets no backup, and refuses new ones', LONG, async t => {
   const points = async () =>
     JSON.parse((await fleetctl('backups shop --json')).slice(2)).points.map(({ name }) => name)
   t.match(await fleetctl('backups --to='), /^0 /)
@@ -143,7 +143,7 @@ t.test('a full backup machine forgets no point, and refuses new ones', LONG, asy
   await setFree(site.machine(3).root, undefined)
 })
 
-t.test('another backup machine takes over, and collects the points of the first', LONG, async t => {
+t.test('another backup machine takes over, and collects the backups of the first', LONG, async t => {
   t.match(await fleetctl('backups --to= --on='), /^0 /)
   await site.lose(2)
   t.match(await fleetctl('backup shop'), /^0 .*is on core-03\n/s)
@@ -151,7 +151,7 @@ t.test('another backup machine takes over, and collects the points of the first'
   await site.bringBack(2)
   await until(async () => !(await isThere(repository(2))), WAIT_MS)
   const { points } = JSON.parse((await fleetctl('backups shop --json')).slice(2))
-  t.ok(points.length >= 4 && count >= 3, `${points.length} points`)
+  t.ok(points.length >= 4 && count >= 3, `${points.length} backups`)
   t.strictSame([...new Set(points.flatMap(({ places }) => places))], ['core-03'])
 })
 
@@ -167,7 +167,7 @@ t.test('an etcd that has lost the settings gets the same password back', LONG, a
   t.match(await readFile(`${laptop.folder}/last.tar`, 'latin1'), 'after the loss')
 })
 
-t.test('points go on without etcd, also after a restart of appd', LONG, async t => {
+t.test('backups go on without etcd, also after a restart of appd', LONG, async t => {
   t.match(await fleetctl('backups --every 5m'), /^0 /)
   const { on } = await site.row(({ everyMs }) => everyMs === 5_000)
   const snapshots = () => namesIn(`${repository(Number(on.name.at(-1)))}/snapshots`)

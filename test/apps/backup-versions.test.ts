@@ -48,7 +48,7 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
     await shell(
       `fleetctl backups --every 15m --offsite-every 1h --to s3:https://127.0.0.1:${desk.port}/$OLD --kit shop.kit`,
     ),
-    /^0 .*Points are now also sent/s,
+    /^0 .*Backups are now also sent/s,
   )
   // A minute of this cluster lasts a second.
   t.match(
@@ -68,7 +68,7 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
     row = await old.site.row(({ last }) => last.number > number)
   }
   const [{ measuredBytes, isProjected }, added] = [row.upload, (await packs()) - first.bytes]
-  t.comment(`${written} points; the bucket grew by ${added} bytes, and ${measuredBytes} were measured`)
+  t.comment(`${written} backups; the bucket grew by ${added} bytes, and ${measuredBytes} were measured`)
   const { points } = JSON.parse(await desk.said(`${old.fleetctl} backups shop --json`))
   const later = points.filter(({ number }) => number > first.number)
   const sent = later.filter(({ places }) => places.includes('off-site')).length
@@ -76,7 +76,7 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
   const intervals = new Set(later.map(({ at }) => Math.floor(at / 60_000))).size
   t.ok(
     sent > 0 && sent <= intervals,
-    `${sent} of ${later.length} points in ${intervals} intervals are off-site`,
+    `${sent} of ${later.length} backups in ${intervals} intervals are off-site`,
   )
   t.ok(isProjected && measuredBytes > 1e6 && measuredBytes <= added && added < (sent + 1) * 1.1e6)
   t.match(await shell('fleetctl backups shop'), /, off-site every 1h, .*\nupload: .* a month, projected/)

@@ -42,7 +42,7 @@ const databases = () =>
   )
 const oddPath = (number: number) => Buffer.concat([Buffer.from(`${site.volume(number)}/`), ODD])
 
-t.test('an app with data gets a point and a test without any setting', LONG, async t => {
+t.test('an app with data gets a backup and a test without any setting', LONG, async t => {
   await write()
   const trials: object[] = []
   for (const { docker } of cluster.machines)
@@ -85,11 +85,11 @@ t.test('a restore takes data and revision back, and keeps what it replaces', LON
 
   t.match(
     await fleetctl('restore -y shop 9'),
-    /^1 shop has no point "9"; fleetctl backups shop lists them\n$/,
+    /^1 shop has no backup "9"; fleetctl backups shop lists them\n$/,
   )
   t.match(
     await fleetctl('restore -y shop 2'),
-    /^0 shop will be restored to \d\d:\d\d UTC \(point 2, revision 1\), on core-02\.\n.*shop runs revision 1\n$/s,
+    /^0 shop will be restored to \d\d:\d\d UTC \(backup 2, revision 1\), on core-02\.\n.*shop runs revision 1\n$/s,
   )
   t.strictSame([await site.read(2), await readFile(oddPath(2), 'utf8')], ['three rows', 'odd'])
   t.equal(await isThere(`${site.volume(2)}/later`), false)
@@ -149,14 +149,14 @@ t.test(
   async t => {
     await site.write(3, 'four rows')
     const made = await fleetctl('backup shop')
-    const [, number, keeper] = /^0 .*shop: point (\d+) is on core-0(\d)\n$/s.exec(made) ?? t.fail(made)
-    await site.write(3, 'five rows, one in no point')
+    const [, number, keeper] = /^0 .*shop: backup (\d+) is on core-0(\d)\n$/s.exec(made) ?? t.fail(made)
+    await site.write(3, 'five rows, one in no backup')
     await site.lose(3)
     await cluster.settled('shop', ({ home }) => !home.isUp)
     t.match(
       await fleetctl('restore -y shop'),
       new RegExp(
-        `^0 .*\\(point ${number}, revision 1\\), on core-0${keeper}\\.\ncore-03 is unreachable\\. .*shop runs revision 1\n$`,
+        `^0 .*\\(backup ${number}, revision 1\\), on core-0${keeper}\\.\ncore-03 is unreachable\\. .*shop runs revision 1\n$`,
         's',
       ),
     )
@@ -168,16 +168,16 @@ t.test(
     const [old] = await site.beside(3)
     t.equal(
       await readFile(`${site.volume(3).replace(/_data$/, old)}/rows`, 'utf8'),
-      'five rows, one in no point',
+      'five rows, one in no backup',
     )
     t.match(
       await fleetctl('backups'),
-      /note: core-03 has old data of shop in .*; no point has all of it, so it stays/,
+      /note: core-03 has old data of shop in .*; no backup has all of it, so it stays/,
     )
   },
 )
 
-t.test('points outlast their app until they are deleted', LONG, async t => {
+t.test('backups outlast their app until they are deleted', LONG, async t => {
   t.match(
     await fleetctl('undeploy -y --delete-data shop'),
     /^0 .*note: its backups stay; fleetctl backups shop --delete/s,
@@ -187,8 +187,8 @@ t.test('points outlast their app until they are deleted', LONG, async t => {
   t.match(await fleetctl('undeploy -y --delete-data shop'), /^0 /)
   t.match(
     await fleetctl('backups shop --delete -y'),
-    /^0 All points of shop will be deleted at core-0.*The points of shop are deleted: core-0/s,
+    /^0 All backups of shop will be deleted at core-0.*The backups of shop are deleted: core-0/s,
   )
-  t.match(await fleetctl('restore -y shop'), /^1 shop has no point;/)
+  t.match(await fleetctl('restore -y shop'), /^1 shop has no backup;/)
   t.notMatch(laptop.printed + cluster.log, 'marked-41c7')
 })

@@ -121,13 +121,14 @@ const CHANGES: Record<string, Record<string, RegExp | null>> = {
   },
   logout: { 'r.example': /without the login of ci\n$/ },
   backups: {
-    '--every 1h --keep 2d': /^The backups of all apps get --every 1h, --keep 2d.\nPoints that .* are deleted/,
+    '--every 1h --keep 2d':
+      /^The backups of all apps get --every 1h, --keep 2d.\nBackups that .* are deleted/,
     '--kit new.kit --to rest:http://backups.test/shop':
-      /^new.kit gets the password .*\nAll points will be sent to/,
+      /^new.kit gets the password .*\nAll backups will be sent to/,
     'shop --delete': null,
     '--delete-damaged': null,
   },
-  backup: { shop: /^A point of shop will be made/ },
+  backup: { shop: /^A backup of shop will be made/ },
   restore: { shop: null },
   move: { 'shop core-01': null },
   recover: { 'shop.kit': null },

@@ -76,7 +76,7 @@ t.test('it is off unless asked for, and the plan says how to ask', LONG, async t
   t.match(await fleetctl('backups shop'), '\nfailover: after 3m, to core-03\n')
 })
 
-t.test('a deploy is followed by a point, so that a failover does not undo it', LONG, async t => {
+t.test('a deploy is followed by a backup, so that a failover does not undo it', LONG, async t => {
   await write({ environment: { COLOUR: 'green' } })
   t.notMatch(await fleetctl('deploy --yes'), /failover/)
   await site.row(({ last }) => last.revision === 2)
@@ -167,7 +167,7 @@ t.test('the old home returns, starts nothing, and keeps its data', LONG, async t
   t.strictSame([databaseOn(2), await readdir(`${site.volume(2)}.orlop-old-1`)], [undefined, ['rows']])
   t.match(
     await fleetctl('backups'),
-    /core-02 has old data of shop in .*; no point has all of it, so it stays until you delete it/,
+    /core-02 has old data of shop in .*; no backup has all of it, so it stays until you delete it/,
   )
 })
 
@@ -209,7 +209,7 @@ t.test('off ends the fence', LONG, async t => {
 })
 
 t.test(
-  'an app that is deleted and deployed again does not fail over to the points of the former',
+  'an app that is deleted and deployed again does not fail over to the backups of the former',
   LONG,
   async t => {
     await fleetctl('backups shop --every 168h')

@@ -121,7 +121,7 @@ function always(before, start, hook) {
 const refuse = () => Promise.reject(new UserError('no room'))
 const turnBack = ({ command, scene }) => command(now => headForRollback(now, undefined, scene.view))
 
-t.test('the old database stops only after its image, its point and its data are there', async t => {
+t.test('the old database stops only after its image, its backup and its data are there', async t => {
   const { first, deploy, pass, app } = await cluster(t)
   t.equal(first, '+apps, +home, pull db on m, make on m but [], +home, +db.r1@1')
   await deploy(2, { db: DB }, { needsPoint: true })
@@ -156,7 +156,7 @@ t.test('a home that does not answer is asked again, and is given up after ten mi
   t.match(app().head, { phase: 'running', good: 2, failure: { reason: /^it waited too long/ } })
 })
 
-t.test('a rollback during the pull makes no point and no data', async t => {
+t.test('a rollback during the pull makes no backup and no data', async t => {
   const one = await cluster(t)
   one.before.set('pull', () => turnBack(one).then(() => one.world.clock.sleep(5_000)))
   await one.deploy(2, { db: DB }, { needsPoint: true })

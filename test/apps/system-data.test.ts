@@ -51,7 +51,7 @@ t.test('a move takes it along without a deploy, and --delete-data leaves no copy
   t.notMatch(await fleetctl('backups'), 'old data')
 })
 
-t.test('a point without it is restored only where it is, and a newer point has it', LONG, async t => {
+t.test('a backup without it is restored only where it is, and a newer backup has it', LONG, async t => {
   const { site, cluster, fleetctl, path, rule } = await deployedByRelease(t)
   const old = (await site.row()).last!.number
   await cluster.restartAll(site.minuteMs)

@@ -8,7 +8,7 @@ import { describeHost } from './host.ts'
 import { publish, runBench, saveResults } from './output.ts'
 import { formatGoals, measuredBy, paragraphs } from './tables.ts'
 
-const HELP = `Measures a point beside plain restic on three machines, and the memory of a machine without backups.
+const HELP = `Measures a backup beside plain restic on three machines, and the memory of a machine without backups.
 The two parts take about 25 and 12 minutes on two cores.
 
 usage: npm run bench:backup -- [--no-points] [--no-memory]

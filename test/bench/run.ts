@@ -1,7 +1,7 @@
 // `npm run bench` lists the benches.
 
 const BENCHES: [name: string, measures: string, takes: string][] = [
-  ['backup', 'a point beside plain restic, its pause, and memory without backups', '40 minutes'],
+  ['backup', 'a backup beside plain restic, its pause, and memory without backups', '40 minutes'],
   ['etcd', 'our etcd beside the original: requests, watchers, memory, failover', '20 minutes'],
   ['fleet', '3, 100 and 1,000 machines with 10,000 units: placing, requests, memory', '8 minutes'],
   ['follow', "pgbench while PostgreSQL's log is followed and while not, and an idle database", '6 minutes'],

@@ -66,7 +66,7 @@ t.test('a dead home has two troubles, and the rest are effects', async t => {
     'bad | core-2 is unreachable | It has the data of reader',
     'bad | reader: db is down | Its last backup is of 14:15 | fleetctl restore reader',
     'bad | reader: web is down | restarts on core-0: no database | effect',
-    'bad | the backup of reader is overdue | no point has been made | fleetctl backups reader | effect',
+    'bad | the backup of reader is overdue | no backup has been made | fleetctl backups reader | effect',
     'warn | etcd on core-2 is unreachable | 2 of 3 members serve | fleetctl ssh 00000000 etcdctl cluster-health | effect',
   ])
   t.strictSame(unseenOf(seen, NOW), [`machine ${idOf(2)}`])
@@ -168,7 +168,7 @@ t.test(
     }
     const [ready, suspended] = [
       { state: 'ready', to: 'core-1' },
-      { state: 'suspended', why: 'its newest point is overdue' },
+      { state: 'suspended', why: 'its newest backup is overdue' },
     ]
     t.strictSame([linesWith(ready, true), linesWith({ state: 'resting', why: '' }, true)], [[], []])
     t.match(
@@ -176,11 +176,11 @@ t.test(
       /^bad \| reader: db is down \| .*It fails over to core-1 \| effect$/,
     )
     t.strictSame(linesWith(suspended, true), [
-      'warn | reader would not fail over | its newest point is overdue | fleetctl backups reader',
+      'warn | reader would not fail over | its newest backup is overdue | fleetctl backups reader',
     ])
     t.strictSame(linesWith(suspended, false), [
-      'bad | reader: db is down | It does not fail over, because its newest point is overdue. Its last backup is of 14:15 | fleetctl restore reader',
-      'warn | reader would not fail over | its newest point is overdue | fleetctl backups reader | effect',
+      'bad | reader: db is down | It does not fail over, because its newest backup is overdue. Its last backup is of 14:15 | fleetctl restore reader',
+      'warn | reader would not fail over | its newest backup is overdue | fleetctl backups reader | effect',
     ])
   },
 )

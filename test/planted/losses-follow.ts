@@ -36,7 +36,7 @@ export const FOLLOW_LOSSES: readonly Mistake[] = [
     'false',
   ),
   mistake(
-    'a point drops the log that follows it',
+    'a backup drops the log that follows it',
     'files',
     HOST,
     'begun < newest.number',

@@ -15,7 +15,7 @@ function mistake(name: string, file: string, from: string, to: string, grep: str
 export const IMAGES_LOSSES: readonly Mistake[] = [
   mistake('a major version is crossed', UPDATE, 'if (major !== undefined) return major', '', 'PostgreSQL'),
   mistake('a database on NFS crosses one', UPDATE, 'keepsFiles || reachesData', 'reachesData', 'what else'),
-  mistake('no point comes first', UPDATE, 'needsPoint: true', 'needsPoint: false', 'PostgreSQL'),
+  mistake('no backup comes first', UPDATE, 'needsPoint: true', 'needsPoint: false', 'PostgreSQL'),
   mistake(
     'backups may be off',
     'lib/apps/auto-update/standing',
@@ -31,11 +31,11 @@ export const IMAGES_LOSSES: readonly Mistake[] = [
     'what else',
   ),
   mistake(
-    'a missing point is passed over',
+    'a missing backup is passed over',
     'lib/apps/rollout/next',
     'task.point === undefined &&',
     'false &&',
-    'without its point',
+    'without its backup',
   ),
   mistake(
     'a failed image returns under another digest',
@@ -57,6 +57,6 @@ export const IMAGES_LOSSES: readonly Mistake[] = [
     'lib/troubles/apps',
     'SUMMARY_LENGTH_MAX = 175',
     'SUMMARY_LENGTH_MAX = 300',
-    'without its point',
+    'without its backup',
   ),
 ]

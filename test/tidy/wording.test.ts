@@ -14,6 +14,11 @@ t.test('private wording is refused, with its line', async t => {
     ['daemons/a.ts', "if (/'/.test(a)) fail('that was no answer')", 'was no'],
     ['image/overlay/usr/bin/a', 'echo "$1 is no disk"', 'is no'],
     ['image/a.service', 'Description=Make the keys anew', 'anew'],
+    ['daemons/a.ts', `say(\`\${name}: point \${point.number} is off-site\`)`, 'point'],
+    ['daemons/a.ts', `say(\`\${isAll ? 'All points' : 'Some'} will be sent\`)`, 'points'],
+    ['daemons/a.ts', "const usage = 'APP [POINT]'", 'POINT'],
+    ['daemons/a.ts', "const header = ['POINT', 'TIME']", 'POINT'],
+    ['daemons/a.ts', "say('It has no point.')", 'point'],
   ]
   for (const [path, text, words] of cases)
     t.strictSame(found(path, `\n${text}`), [`${path}:2 says '${words}'`], text)
@@ -28,6 +33,9 @@ t.test('plain English passes, and so does all but messages', async t => {
     ['build/a.test.ts', "t.match(olderRelease, 'this is no unit')"],
     ['test/lib/a.ts', "expect('this is no unit')"],
     ['image/a.service', '# This is no message.'],
+    ['daemons/a.ts', "fail('/srv is a mount point, or points to one. Point the MX record at it')"],
+    ['daemons/a.ts', "ask('/apps/*/points', 'point', 'orlop-point.json', 'orlop-backup@points')"],
+    ['daemons/a.ts', `say(\`backup \${nameOf(point, points)} is off-site\`)`],
   ]
   for (const [path, text] of cases) t.strictSame(found(path, text), [], text)
 })

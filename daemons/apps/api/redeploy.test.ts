@@ -85,7 +85,7 @@ const sent = service => ({
   startPeriodMs: 0,
 })
 
-t.test('a tag changes the services of its image, runs their job, and makes a point first', async t => {
+t.test('a tag changes the services of its image, runs their job, and makes a backup first', async t => {
   const c = await clusterWith(SHOP)
   const answer = await c.redeploy({ web: 'v2' }, CI)
   t.strictSame(c.pulls, ['r.example:5000/shop:v2 amd64'])

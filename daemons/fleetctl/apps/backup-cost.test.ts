@@ -37,7 +37,7 @@ t.test('backups APP shows the interval, and says where it has no effect', async 
   t.strictSame(pointsLines(shop, points, [], 0).slice(1), [
     'settings: every 15m, off-site every 6h, keep 7d',
     'upload: 112 GB a month, projected from 468 MB in 3 hours',
-    'note: --offsite-every has no effect while no other machine takes its points: each goes off-site. Raise --every to upload less',
+    'note: --offsite-every has no effect while no other machine takes its backups: each goes off-site. Raise --every to upload less',
   ])
 })
 
@@ -45,7 +45,7 @@ t.test('the plan says what a loss of the cluster costs', async t => {
   const apps = [row('shop'), row('wiki', { everyMs: HOUR, isDirect: true, offsiteEveryMs: 24 * HOUR })]
   const changes = { 'offsite-every': '6h' }
   t.strictSame(intervalPlan('shop', changes, { offsite, apps }), [
-    'One timed point in 6h goes off-site. Points by hand, and before deploys and restores, go at once.',
+    'One timed backup in 6h goes off-site. Backups by hand, and before deploys and restores, go at once.',
     "If the whole cluster is lost, or an app's home and its backup machine, up to 6h15m of writes are lost.",
   ])
   t.match(intervalPlan(undefined, changes, { offsite, apps }).slice(1), [

@@ -12,7 +12,7 @@ type Points = PointsBody['points']
 export const STAYS_OFFSITE = 'note: the off-site place is append-only, so its copies stay until you prune it'
 
 const FOLLOWS =
-  "PostgreSQL's log is sent to the backup machine, and a restore replays it. To undo a mistake, name a point: fleetctl restore APP POINT"
+  "PostgreSQL's log is sent to the backup machine, and a restore replays it. To undo a mistake, name a backup: fleetctl restore APP BACKUP"
 
 /** `policyPlan` also refuses the values that need no cluster to be judged. @throws UserError */
 export function policyPlan(name: string | undefined, changes: PolicyChanges, points: Points = []): string[] {
@@ -31,11 +31,11 @@ export function policyPlan(name: string | undefined, changes: PolicyChanges, poi
   const share = keep && points.length > 0 ? `: ${surplus(stored, keep).length} of ${points.length} now` : ''
   return [
     `The backups of ${name ?? 'all apps'} get ${words.map(([flag, word]) => (word === '' ? `the default of --${flag}` : `--${flag} ${word}`)).join(', ')}.`,
-    ...(keep ? [`Points that this does not keep are deleted within a day, also off-site${share}.`] : []),
-    ...(changes.every === 'off' ? ['No more points are made by the clock, or before a deploy.'] : []),
-    ...(skip.some(word => word !== '') ? ['Skipped data is in no further point.'] : []),
+    ...(keep ? [`Backups that this does not keep are deleted within a day, also off-site${share}.`] : []),
+    ...(changes.every === 'off' ? ['No more timed backups are made, and none before a deploy.'] : []),
+    ...(skip.some(word => word !== '') ? ['Later backups leave out the skipped data.'] : []),
     ...(changes.follow === 'on' ? [FOLLOWS] : []),
-    ...(on ? [`The points move to ${on}.`] : []),
+    ...(on ? [`The backups move to ${on}.`] : []),
     ...(failoverMs ? failoverPlan(changes) : []),
   ]
 }
@@ -43,7 +43,7 @@ export function policyPlan(name: string | undefined, changes: PolicyChanges, poi
 function failoverPlan({ failover, follow }: PolicyChanges): string[] {
   return [
     `When the home has been gone for ${failover}, the backup machine restores the app by itself.`,
-    "That loses what was written since the last point. It stays on the old home's disk.",
+    "That loses what was written since the last backup. It stays on the old home's disk.",
     ...(follow === 'off'
       ? []
       : [
@@ -68,7 +68,7 @@ export function intervalPlan(name: string | undefined, changes: PolicyChanges, b
   const rows = body.apps.filter(row => row.name === (name ?? row.name))
   const isShorter = rows.some(row => (row.offsiteEveryMs ?? 0) > (offsiteEveryMs ?? 0))
   const backlog = isShorter
-    ? ['If the interval gets shorter, the older points that it asks for are sent too.']
+    ? ['If the interval gets shorter, the older backups that it asks for are sent too.']
     : []
   if (offsiteEveryMs === undefined) return backlog
   const pointMs = everyMs ?? Math.max(0, ...rows.map(row => row.everyMs))
@@ -78,14 +78,14 @@ export function intervalPlan(name: string | undefined, changes: PolicyChanges, b
       : `up to ${intervalText(offsiteEveryMs)} more of writes are lost than otherwise`
   const direct = rows.flatMap(row => (row.isDirect ? row.name : [])).join(', ')
   return [
-    `One timed point in ${intervalText(offsiteEveryMs)} goes off-site. Points by hand, and before deploys and restores, go at once.`,
+    `One timed backup in ${intervalText(offsiteEveryMs)} goes off-site. Backups by hand, and before deploys and restores, go at once.`,
     `If the whole cluster is lost, or an app's home and its backup machine, ${loss}.`,
     ...backlog,
     ...(body.offsite === undefined ? ['note: this has no effect until --to sets an off-site place'] : []),
     ...(direct === ''
       ? []
       : [
-          `note: this has no effect on ${direct} while no other machine takes the points: each goes off-site. Raise --every to upload less`,
+          `note: this has no effect on ${direct} while no other machine takes the backups: each goes off-site. Raise --every to upload less`,
         ]),
   ]
 }
@@ -105,10 +105,10 @@ export function placePlan(
     ...(url === undefined
       ? []
       : [
-          `${to?.hasInterval ? 'The points that --offsite-every asks for' : 'All points'} will be sent to ${url}.`,
+          `${to?.hasInterval ? 'The backups that --offsite-every asks for' : 'All backups'} will be sent to ${url}.`,
         ]),
     ...(to?.present !== undefined && to.present !== url
-      ? [`${to.present} gets no more points, and keeps those that it has.`]
+      ? [`${to.present} gets no more backups, and keeps those that it has.`]
       : []),
     ...(to !== undefined && url === undefined && to.present === undefined
       ? ['No off-site place is set.']
@@ -129,8 +129,8 @@ export function deletionPlan(
   const span = (): string => `from ${timeText(points.at(-1)!.at, now)} to ${timeText(points[0]!.at, now)}`
   return [
     points.length === 0
-      ? `${name} has no point within reach.`
-      : `All points of ${name} will be deleted at ${places}: ${points.length}, ${span()}.`,
+      ? `${name} has no backup within reach.`
+      : `All backups of ${name} will be deleted at ${places}: ${points.length}, ${span()}.`,
     ...notes.map(note => `note: ${note}`),
     ...(isAppendOnly ? [STAYS_OFFSITE] : []),
   ]
@@ -145,6 +145,6 @@ export function damagePlan(name: string, points: Points): string[] {
       sound.length > 0
         ? `It stays at ${sound.join(', ')}`
         : 'No other place has it, so its sound files are lost too'
-    return `Point ${point} of ${name} will be deleted at ${damaged.join(', ')}. ${rest}.`
+    return `Backup ${point} of ${name} will be deleted at ${damaged.join(', ')}. ${rest}.`
   })
 }

@@ -17,7 +17,7 @@ const CAUSES = {
 } as const
 
 const DIRECT =
-  '--offsite-every has no effect while no other machine takes its points: each goes off-site. Raise --every to upload less'
+  '--offsite-every has no effect while no other machine takes its backups: each goes off-site. Raise --every to upload less'
 
 /** `backupsLines` lists the backups of all apps, with their troubles and what is still unset. */
 export function backupsLines(body: BackupsBody, machines: readonly MachineRow[], now: number): string[] {
@@ -89,23 +89,23 @@ export function pointsLines(
     CAUSES[point.cause],
   ])
   const settings = [
-    row.everyMs === 0 ? 'no timed points' : `every ${intervalText(row.everyMs)}`,
+    row.everyMs === 0 ? 'no timed backups' : `every ${intervalText(row.everyMs)}`,
     ...(row.offsiteEveryMs ? [`off-site every ${intervalText(row.offsiteEveryMs)}`] : []),
     ...(row.loss?.isFollowed ? ['follow on'] : []),
     `keep ${policy.keep}`,
     ...(policy.on ? [`on ${policy.on}`] : []),
   ]
-  const pause = `each point pauses it for up to ${formatDuration(policy.pauseMs)}, because ${policy.pauses}`
+  const pause = `each backup pauses it for up to ${formatDuration(policy.pauseMs)}, because ${policy.pauses}`
   return [
     ...(points.length === 0
-      ? [`${row.name} has no point.`]
-      : columns([['POINT', 'TIME', 'REVISION', 'SIZE', 'PLACES', 'MADE'], ...cells])),
+      ? [`${row.name} has no backup.`]
+      : columns([['BACKUP', 'TIME', 'REVISION', 'SIZE', 'PLACES', 'MADE'], ...cells])),
     `settings: ${settings.join(', ')}`,
     ...(row.offsite && row.everyMs > 0 ? [`upload: ${uploadText(row)}`] : []),
     ...(row.loss ? [`a restore would lose: ${lossText(row.loss, now)}`] : []),
     ...(row.test
       ? [
-          `tested: point ${row.test.point}${row.test.logAt ? " with PostgreSQL's log" : ''}, ${agoText(row.test.at, now)}, ${testText(row.test)}`,
+          `tested: backup ${row.test.point}${row.test.logAt ? " with PostgreSQL's log" : ''}, ${agoText(row.test.at, now)}, ${testText(row.test)}`,
         ]
       : []),
     ...[
@@ -127,7 +127,7 @@ export function madeLines(row: BackupRow, isTested: boolean): string[] {
     ...(offsite && last && offsite.number >= last.number ? ['off-site'] : []),
   ]
   return [
-    `${name}: point ${last?.number} is ${places.join(' and ')}`,
+    `${name}: backup ${last?.number} is ${places.join(' and ')}`,
     ...row.notes.map(note => `note: ${note}`),
     ...(problems.offsite ? [`it is not off-site: ${problems.offsite.why}`] : []),
     ...(isTested && test ? [`test: ${testText(test)}${test.why ? `: ${test.why}` : ''}`] : []),
@@ -174,7 +174,7 @@ function remarksOf(row: BackupRow, now: number): string[] {
     ...row.notes,
     ...(row.isDirect && row.offsiteEveryMs ? [DIRECT] : []),
     ...[makingText(row, now) ?? []].flat(),
-    ...(point ? [`no new point: ${point.why}`] : []),
+    ...(point ? [`no new backup: ${point.why}`] : []),
     ...(offsite ? [`no copy off-site: ${offsite.why}`] : []),
   ]
 }
@@ -186,8 +186,8 @@ function oldLines({ name, old }: MachineRow, only?: string): string[] {
       const fate = isUndeployed
         ? `${app} is not deployed, so it stays until you delete it`
         : isHeld
-          ? 'a point has it, and it will be deleted'
-          : 'no point has all of it, so it stays until you delete it'
+          ? 'it is also in a backup, and will be deleted'
+          : 'no backup has all of it, so it stays until you delete it'
       return `note: ${name} has old data of ${app} in ${path}; ${fate}`
     })
 }

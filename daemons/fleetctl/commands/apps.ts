@@ -77,7 +77,7 @@ fleetctl deploy --home core-03 --restore shop.tar     # with the data of an expo
         usage: 'with --home: start with this export',
       },
       flag('empty', 'with --home: start there without the old data'),
-      flag('no-backup', 'make no point of the data first'),
+      flag('no-backup', 'make no backup of the data first'),
       flag('pull', "resolve the images' tags again"),
       flag('dry-run', 'stop after the plan, for which no image is pulled or built'),
       flag('print', 'print the units of revision 1, and ask no cluster'),
@@ -97,7 +97,7 @@ Services with one image change together. Later deploys keep the tag, until deplo
 fleetctl redeploy shop                  # resolves all tags again
 fleetctl redeploy shop web=sha-4f2a     # another tag of the same repository, or @sha256:DIGEST`,
     flags: [
-      flag('no-backup', 'make no point of the data first'),
+      flag('no-backup', 'make no backup of the data first'),
       flag('dry-run', 'stop after the plan, for which no image is pulled'),
       YES,
       NO_BLOCK,
@@ -189,7 +189,7 @@ fleetctl run -u root -e DEBUG=1 shop web sh`,
     summary: "Write an archive of an app's data",
     usage: 'APP [FILE]',
     description: `Writes a tar for deploy --restore, to stdout or to FILE, which appears only when it is whole.
-Stop the services with data first, or their files may not fit together. A point of the backups needs no stop.
+Stop the services with data first, or their files may not fit together. With --at they may keep running.
 
 fleetctl export shop shop.tar
 fleetctl export --at 212 shop shop.tar
@@ -198,8 +198,8 @@ fleetctl export --live shop | gzip > shop.tar.gz`,
       {
         names: ['at'],
         type: 'string',
-        placeholder: 'POINT',
-        usage: 'export this point of fleetctl backups APP, or last',
+        placeholder: 'BACKUP',
+        usage: 'export a backup: its number in fleetctl backups APP, or last',
       },
       flag('live', 'export although services with data run'),
       {

@@ -221,7 +221,7 @@ export class Machine {
       swap: (_, generation) =>
         step('swap data', () => {
           if (this.runs) world.violate('data is swapped under a running container')
-          if (this.unpacked?.source === undefined) throw new UserError('the unpacked point is gone')
+          if (this.unpacked?.source === undefined) throw new UserError('the unpacked backup is gone')
           this.setAside(generation)
           ;[this.data, this.unpacked] = [this.unpacked.files, undefined]
           return [KEY]

@@ -225,7 +225,7 @@ export class FakeRepository extends Repository {
         }
         return []
       default:
-        if (!words.includes('--dry-run')) throw new Error('repair snapshots cuts data out of points')
+        if (!words.includes('--dry-run')) throw new Error('repair snapshots cuts data out of backups')
         return this.#indexed()
           .listed()
           .flatMap(({ id, files }) => [

@@ -112,7 +112,7 @@ export class World {
   onOldDataDeleted(files: Files): void {
     const sound = this.stores().map(store => store.soundBlobs())
     if (this.isJudging && !Object.values(files).every(blob => sound.some(blobs => blobs.has(blob))))
-      this.violate('old data is deleted, and no point has it sound')
+      this.violate('old data is deleted, and no backup has it sound')
   }
 
   /** Tells whether each file of a point is sound in some repository that has the point. */

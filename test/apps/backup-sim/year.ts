@@ -72,7 +72,7 @@ class Year {
     const drilled = world.offsite
       ?.listed()
       .find(({ files }) => files[ROWS]?.startsWith('drill') && !this.#adopted.has(files[ROWS]))
-    if (drilled !== undefined) world.violate(`a drill's point ${keyOf(drilled)} is off-site`)
+    if (drilled !== undefined) world.violate(`a drill's backup ${keyOf(drilled)} is off-site`)
   }
 
   /** The last writes of a drill that was made real when the real cluster had left nothing newer. */
@@ -164,13 +164,13 @@ class Year {
     () => this.#goOnDrilling(),
     async () => {
       if (!this.#real.hasQuorum) return
-      this.#count('points by hand')
+      this.#count('backups by hand')
       await reasonOf(() => this.#real.ask('/apps/shop/point', {}))
     },
     async () => {
       // The owner follows the alert, once in a while. That deletion is theirs.
       if (!this.#random.chance(0.3) || !this.#real.hasQuorum) return
-      this.#count('deletions of damaged points')
+      this.#count('deletions of damaged backups')
       this.#world.isJudging = false
       await reasonOf(() => this.#real.ask('/delete-damaged', { app: 'shop' }))
       this.#world.isJudging = true

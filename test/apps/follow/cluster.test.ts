@@ -48,7 +48,7 @@ async function caughtUp(): Promise<void> {
   }, WAIT_MS_MAX)
 }
 
-t.test('--follow makes a point, and the log follows it, encrypted', LONG, async t => {
+t.test('--follow makes a backup, and the log follows it, encrypted', LONG, async t => {
   await laptop.write({ db: { volumes: [volume('db', '/var/lib/postgresql')] } })
   t.match(await fleetctl('backups --on core-03 --every 168h'), /^0 /)
   t.match(await fleetctl('deploy -y --home core-02'), /^0 /)
@@ -79,7 +79,7 @@ t.test('--follow makes a point, and the log follows it, encrypted', LONG, async 
   )
 })
 
-t.test('the weekly test starts the service on the point with its log', LONG, async t => {
+t.test('the weekly test starts the service on the backup with its log', LONG, async t => {
   const [{ docker, root }, { last }, copy] = [site.machine(3), await site.row(), `${laptop.folder}/tested`]
   docker.onStart = name => {
     cpSync(root + docker.containers.get(name).request.HostConfig.Mounts[0].Source, copy, { recursive: true })
@@ -91,7 +91,7 @@ t.test('the weekly test starts the service on the point with its log', LONG, asy
   await using tested = await Postgres.start(programs, `${copy}/18/docker`)
   t.equal(await tested.sql('select count(*) from acks'), '10')
   await site.row(({ test }) => test.logAt)
-  t.match(await fleetctl('backups shop'), /\ntested: point \d+ with PostgreSQL's log, .*db passed\n/)
+  t.match(await fleetctl('backups shop'), /\ntested: backup \d+ with PostgreSQL's log, .*db passed\n/)
 })
 
 t.test('a backup machine that is away is a warning, and gets all when it returns', LONG, async t => {
@@ -102,10 +102,10 @@ t.test('a backup machine that is away is a warning, and gets all when it returns
   t.strictSame([await site.troubles(), loss.isLogCurrent], [['backup log shop'], undefined])
   t.match(problems.log.why, /appd on core-03 does not answer/)
   await cluster.startAppd(site.machine(3), site.minuteMs)
-  t.strictSame((await site.row(({ loss }) => loss.isLogCurrent)).last, last, 'without a new point')
+  t.strictSame((await site.row(({ loss }) => loss.isLogCurrent)).last, last, 'without a new backup')
 })
 
-t.test('a database that starts again gets a new point, and an old plan is refused', LONG, async t => {
+t.test('a database that starts again gets a new backup, and an old plan is refused', LONG, async t => {
   const { order } = await call(firstPeer(), '/v1/backups/apps/shop/restore', {})
   const [{ last }, [stream]] = [await site.row(), await namesIn(`${logsOn(3)}/shop`)]
   await server.kill()
@@ -113,7 +113,7 @@ t.test('a database that starts again gets a new point, and an old plan is refuse
   await site.row(row => row.last.number > last.number && row.loss.isLogCurrent)
   t.match(
     cluster.log,
-    'shop: PostgreSQL in shop_db/18/docker needs a new point, because it has started again',
+    'shop: PostgreSQL in shop_db/18/docker needs a new backup, because it has started again',
   )
   await until(async () => !(await namesIn(`${logsOn(3)}/shop`)).includes(stream), WAIT_MS_MAX)
   await t.rejects(
@@ -123,7 +123,7 @@ t.test('a database that starts again gets a new point, and an old plan is refuse
 })
 
 t.test('a dead home is restored with its last rows, on a machine that has no log', LONG, async t => {
-  await writeFile(`${site.volume(2)}/upload`, 'after the point')
+  await writeFile(`${site.volume(2)}/upload`, 'after the backup')
   await add(5)
   await caughtUp()
   await Promise.all([server.kill(), site.lose(2)])
@@ -134,13 +134,13 @@ t.test('a dead home is restored with its last rows, on a machine that has no log
   t.strictSame((await site.row(({ loss }) => !loss.isLogCurrent && loss.logAt)).problems.log, undefined)
   t.match(
     await fleetctl('restore -y shop --home core-01'),
-    /^0 shop will be restored to .* on core-01\.\nPostgreSQL's log then brings shop_db\/18\/docker to \d\d:\d\d:\d\d UTC.*\nAll other data is of \d\d:\d\d UTC.* fleetctl restore shop \d+ restores the point alone\.\n.*shop runs revision 1\n$/s,
+    /^0 shop will be restored to .* on core-01\.\nPostgreSQL's log then brings shop_db\/18\/docker to \d\d:\d\d:\d\d UTC.*\nAll other data is of \d\d:\d\d UTC.* fleetctl restore shop \d+ restores the backup without the log\.\n.*shop runs revision 1\n$/s,
   )
   await start(1)
   t.strictSame([await rows(), await server.check(), await namesIn(site.volume(1))], [25, '', ['18']])
 })
 
-t.test('a home that lives loses nothing by a restore, and a named point comes alone', LONG, async t => {
+t.test('a home that lives loses nothing by a restore, and a named backup comes alone', LONG, async t => {
   await site.row(({ loss, last }) => loss.isLogCurrent && last.generation > 0)
   const { docker } = site.machine(1)
   const stop = docker.stop.bind(docker)
@@ -167,7 +167,7 @@ t.test('a home that lives loses nothing by a restore, and a named point comes al
   t.equal(await rows(), 30)
 })
 
-t.test('the log goes with the backup machine, and with the points', LONG, async t => {
+t.test('the log goes with the backup machine, and with the backups', LONG, async t => {
   await site.bringBack(2)
   t.match(await fleetctl('backups shop --on core-02'), /^0 /)
   await until(async () => /^0 .*is on core-02/s.test(await fleetctl('backup shop')), WAIT_MS_MAX)

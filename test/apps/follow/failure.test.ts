@@ -22,7 +22,7 @@ t.test('each database is followed by itself', async t => {
   await laptop.write({ db: { volumes: [volume('db', '/data')] } })
   t.match(await fleetctl('deploy -y --home core-01'), /^0 /)
   for (const name of ['first', 'second']) databases.push(new FakeDatabase(`${site.volume(1)}/${name}`))
-  t.match(await fleetctl('backups shop --follow on --every 168h'), /^0 .*To undo a mistake, name a point/s)
+  t.match(await fleetctl('backups shop --follow on --every 168h'), /^0 .*To undo a mistake, name a backup/s)
   await site.row(({ loss }) => loss?.isLogCurrent)
   databases[0].log.fill(new Random(1), 50)
   databases[0].flush()
@@ -57,7 +57,7 @@ t.test('one that cannot be followed says why', async t => {
   databases[1].checkpoint()
 })
 
-t.test('a database that does not start after the replay names the point alone', async t => {
+t.test('a database that does not start after the replay names the backup alone', async t => {
   const [{ docker }, { last }] = [site.machine(1), await site.row(({ loss }) => loss.isLogCurrent)]
   const start = docker.start.bind(docker)
   docker.start = name => {

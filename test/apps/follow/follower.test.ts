@@ -81,7 +81,7 @@ async function fillWindow({ follower }: Rig, database: FakeDatabase): Promise<vo
 
 const problemOf = ({ follower: { state } }: Rig) => (state.kind === 'following' ? state.problem : undefined)
 
-t.test('a point and its log are the database, also across segments', async t => {
+t.test('a backup and its log are the database, also across segments', async t => {
   const { rig, database, log, write, copy } = await followed(t)
   log.add(Buffer.alloc(2_500_000, 'a secret row'))
   log.switch()
@@ -190,7 +190,7 @@ t.test('a backup machine that restarts goes on, unless it has lost something', a
   t.strictSame([rig.breaks, rig.bugs], [['its backup machine has lost a part of the log'], []])
 })
 
-t.test('a stored log that is damaged or cut anywhere gives a moment at or after the point', async t => {
+t.test('a stored log that is damaged or cut anywhere gives a moment at or after the backup', async t => {
   const { rig, log, write, copy, atPoint } = await followed(t)
   for (let frames = 0; frames < 4; frames++) {
     write()
@@ -218,7 +218,7 @@ t.test('a stored log that is damaged or cut anywhere gives a moment at or after 
   t.has(await rig.restore(filesOf(copy)), { isDamaged: true, bytes: 0, time: 0 })
 })
 
-t.test('a log changes nothing of a point that is ahead of it, or of another history', async t => {
+t.test('a log changes nothing of a backup that is ahead of it, or of another history', async t => {
   const { rig, database, log, write, copy } = await followed(t)
   write()
   await rig.caughtUp()
@@ -236,16 +236,16 @@ t.test('a log changes nothing of a point that is ahead of it, or of another hist
   other.log.add(Buffer.alloc(log.slice(to.last).readUInt32LE() - 24, 'other'))
   other.flush()
   t.strictSame([other.log.cursors.at(-2), other.log.cursor.at], [from, to.at])
-  await refuses(other.folder, /the log is not that of the point/)
+  await refuses(other.folder, /the log does not belong to the backup/)
   await refuses(new FakeDatabase(`${rig.folder}/older`).folder, /the log has a gap/)
   writeFileSync(`${copy}/global/pg_control`, controlOf({ state: 1 }))
-  await refuses(copy, /the point has it shut down/)
+  await refuses(copy, /the database was shut down when the backup was made/)
   log.add(Buffer.from('in the same page'))
   write()
   await refuses(database.folder, undefined)
 })
 
-t.test('a newer point drops the log that it has, and no more', async t => {
+t.test('a newer backup drops the log that it has, and no more', async t => {
   const { rig, log, write, point, copy } = await followed(t)
   write()
   await rig.caughtUp()
@@ -254,7 +254,7 @@ t.test('a newer point drops the log that it has, and no more', async t => {
   await rig.caughtUp()
   const names = () => storedFiles(rig).map(path => path.split('/').at(-1))
   await rig.store.prune('shop', { generation: 0, number: 1 })
-  t.strictSame(names(), ['2-1.log', '3-2.log'], 'point 2 is not whole yet')
+  t.strictSame(names(), ['2-1.log', '3-2.log'], 'backup 2 is not whole yet')
   await rig.restore(filesOf(copy), 1)
   await rig.store.prune('shop', { generation: 0, number: 2 })
   t.strictSame(names(), ['3-2.log'])

@@ -68,7 +68,7 @@ export async function killOften(t: Test, programs: string, kills: number, random
             await server.check(),
           ],
           [true, true, true, 't', ''],
-          `${restored} of ${times.length} rows; the point had ${atPoint}, and the plan would promise ${promised}`,
+          `${restored} of ${times.length} rows; the backup had ${atPoint}, and the plan would promise ${promised}`,
         )
         tally.lostMs.push(restored < times.length ? Math.max(0, diedAt - times[restored]!) : 0)
         tally.fromLog += restored - atPoint

@@ -121,7 +121,7 @@ t.test('a standby is followed once it is promoted, on its new timeline', options
 })
 
 t.test(
-  'the database does not wait for a backup machine that is away, and a gap gives the sound point',
+  'the database does not wait for a backup machine that is away, and a gap gives the sound backup',
   options(),
   async t => {
     const { rig, server, restored } = await followed(t, { max_wal_size: '4MB', min_wal_size: '4MB' })

@@ -81,7 +81,7 @@ export async function rehearse(t: Test, seaweed: Seaweed, open: () => Promise<Vi
   await t.test('a cluster backs up to a protected bucket', STEP, t => live(t, story, old))
   if (!t.passing()) return
   variables.TIME = await nextSecond()
-  await t.test('an intruder plants a unit and a login, and forges points', STEP, t => intrude(t, story, old))
+  await t.test('an intruder plants a unit and a login, and forges backups', STEP, t => intrude(t, story, old))
   await old.destroy()
   const fresh = await open()
   await t.test('the old bucket offers the forgeries, and is then wiped', STEP, t => wipe(t, story, fresh))
@@ -131,7 +131,7 @@ async function wipe(
   t.match(
     await shell(`rclone copy store:$OLD/ store:$BUCKET/today/
       fleetctl recover shop.kit --dry-run --before $TIME --from $S3/$BUCKET/today --to $S3/$BUCKET/shop --kit new.kit`),
-    /^0 .*unit planted.service.*unit forged.service, launched\n {2}ExecStart=\S+ \/var\/forged\n.*point 900.*may be forged/s,
+    /^0 .*unit planted.service.*unit forged.service, launched\n {2}ExecStart=\S+ \/var\/forged\n.*backup 900.*may be forged/s,
     'a time alone would not keep them out, and the plan shows that',
   )
   t.equal(await seaweed.wipe('shop-backups', oldLogin), '', 'the bucket looks empty')

@@ -92,7 +92,7 @@ export async function measurePoints(progress: Progress) {
   ])
   const headings = [
     'data',
-    'processor seconds of a point',
+    'processor seconds of a backup',
     'of plain restic',
     'ratio',
     "a writer's longest pause, ms",
@@ -106,12 +106,12 @@ export async function measurePoints(progress: Progress) {
       '≤',
       PAUSE_GROWTH_MAX,
     ],
-    ['elections of etcd during points', elections.points, '≤', 0],
+    ['elections of etcd during backups', elections.points, '≤', 0],
   ]
   return {
     text: paragraphs(
       table(headings, rows),
-      `Elections of etcd: ${elections.points} during points, ${elections.plain} during plain restic, ${between} in between.`,
+      `Elections of etcd: ${elections.points} during backups, ${elections.plain} during plain restic, ${between} in between.`,
     ),
     goals,
     results,

@@ -186,7 +186,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
     t.equal(await containers(), 'shop.db.r1.1\nshop.web.r2.1\n')
   })
 
-  await test('a broken image rolls back once, and its point is named', async t => {
+  await test('a broken image rolls back once, and its backup is named', async t => {
     await publish('db', ['VERSION=broken', 'PG_MAJOR=17'])
     await askNow()
     const { failure } = await until('the rollback', ({ failure }) => failure)

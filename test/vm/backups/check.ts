@@ -40,7 +40,7 @@ export class PlainRestic {
     const point = parsePoints(`${await run('snapshots', '--json')}`).find(
       one => one.number === number && one.isWhole,
     )
-    if (point === undefined) throw new Error(`there is no whole point ${number}`)
+    if (point === undefined) throw new Error(`there is no whole backup ${number}`)
     await rm(folder, { recursive: true, force: true })
     await run('restore', point.id, '--target', folder)
   }

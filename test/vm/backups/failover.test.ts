@@ -109,7 +109,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       t.strictSame(await postgres.tally(), tally)
       t.match(await lab.shown('undeploy', '--yes', 'shop'), /^0 /)
     },
-    async 'MariaDB is back in time, with the rows of its last point'(t) {
+    async 'MariaDB is back in time, with the rows of its last backup'(t) {
       await serveMariadb(t, lab, laboratory, ['core-02', 'core-03'])
       t.match(await lab.shown('backups', '--failover', '3m'), /^0 /)
       t.match(await deploy('blog', MARIADB_SERVICE), /^0 /)

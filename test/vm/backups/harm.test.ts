@@ -66,7 +66,7 @@ await t.test(
     let hash: string
 
     await runInOrder(t, {
-      async 'the release makes points and a kit, and its machine is destroyed'(t) {
+      async 'the release makes backups and a kit, and its machine is destroyed'(t) {
         cluster.alive = ['core-01']
         await cluster.boot(JSON.parse((await oldOrlop('build', '--quick', '--json')).stdout).images.raw)
         await oldOrlop('extension', 'install', 'backup')
@@ -143,7 +143,7 @@ await t.test(
         t.equal(await hashOn(t, 'core-03'), hash)
         t.match(
           await lab.script('core-03', 'journalctl -u appd -o cat'),
-          /shop: point \d+ at core-03: .*picture is damaged/,
+          /shop: backup \d+ at core-03: .*picture is damaged/,
         )
       },
       async 'the damaged copy is healed from off-site'(t) {

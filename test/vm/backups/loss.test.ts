@@ -69,7 +69,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       t.match(await lab.shown('alerts'), /^0 /)
       t.strictSame(await messages(), [])
     },
-    async 'the home dies: one message, one command, and the rows of the last point'(t) {
+    async 'the home dies: one message, one command, and the rows of the last backup'(t) {
       await writer.start()
       const [before, number, after] = [writer.acknowledged, await backUp(lab, 'shop'), writer.acknowledged]
       await lab.said('backups', 'shop', '--every', '168h')
@@ -88,7 +88,7 @@ await t.test('on three machines', { timeout: 0 }, async t => {
       t.match(
         said,
         new RegExp(
-          `^0 shop will be restored to .* \\(point ${number}, revision 1\\), on core-02.*shop runs revision 1\n`,
+          `^0 shop will be restored to .* \\(backup ${number}, revision 1\\), on core-02.*shop runs revision 1\n`,
           's',
         ),
       )

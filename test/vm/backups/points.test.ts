@@ -43,14 +43,14 @@ await t.test('on one machine', { timeout: 0 }, async t => {
       t.match(await lab.shown('deploy', '--yes', 'shop/compose.yaml'), /^0 /)
       const { test } = await untilBackups(lab, 'shop', 'the first test', ({ test }) => test)
       t.strictSame(test.services, { db: 'passed', lite: 'passed' }, test.why)
-      t.match(await lab.shown('backups'), /^0 .*its points are on its own disk/s)
+      t.match(await lab.shown('backups'), /^0 .*its backups are on its own disk/s)
       t.notMatch(await lab.shown('backups', 'shop'), 'pauses', 'the snapshot serves')
       t.match(
         await lab.shown('backups', '--to', `rest:http://${HOST_FROM_GUEST}:${server.port}`, '--kit', kit),
         /^0 /,
       )
     },
-    async [`${POINTS} points under writes all restore, and pass their database's check`](t) {
+    async [`${POINTS} backups under writes all restore, and pass their database's check`](t) {
       await Promise.all([writers.db.start(), writers.lite.start()])
       const restic = await PlainRestic.open(kit, 'apps.shop')
       while (points.length < POINTS && t.passing()) {
@@ -63,7 +63,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
           lite: await checkSqlite(`${copy}/volumes/shop_lite/db`),
         }
         for (const name of ['db', 'lite'])
-          isBetween(t, tallies[name], before[name], point.after[name] + 1, `point ${point.number}, ${name}`)
+          isBetween(t, tallies[name], before[name], point.after[name] + 1, `backup ${point.number}, ${name}`)
         t.ok(point.after.db > before.db && point.after.lite > before.lite, 'both were written meanwhile')
       }
       await Promise.all([writers.db.stop(), writers.lite.stop()])
@@ -98,7 +98,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
           await checkSqlite(`${copy}/paths/var/disk/notes/db`),
           before,
           after + 1,
-          `point ${number}`,
+          `backup ${number}`,
         )
       }
       t.comment(`the longest pause was ${Math.round(other.longestGapMs)} ms`)

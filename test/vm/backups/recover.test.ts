@@ -99,7 +99,7 @@ await t.test(
         const fill =
           'set -- $(df -B1 --output=used,avail /var | tail -n 1); fallocate -l $(($2 - ($1 + $2) * 18 / 100)) /var/filler'
         t.equal(await lab.script('core-02', fill), '')
-        t.match(await lab.shown('backup', 'shop'), /^0 .*point \d+ is off-site/s)
+        t.match(await lab.shown('backup', 'shop'), /^0 .*backup \d+ is off-site/s)
         t.match(await opened(t, /too little room/), {
           length: 1,
           0: /^core-02 has too little room for the backups of shop/,
@@ -115,7 +115,7 @@ await t.test(
         for (const minutes of [35, 35]) {
           const { last } = await untilBackups(lab, 'shop', 'its row', () => true)
           await lab.lines(`sudo date -s '+${minutes} min' > /dev/null`, BOTH)
-          await untilBackups(lab, 'shop', 'the next point', row => row.last.number > last.number)
+          await untilBackups(lab, 'shop', 'the next backup', row => row.last.number > last.number)
         }
         t.match(await opened(t, /off-site/), {
           length: 1,
@@ -126,7 +126,7 @@ await t.test(
         t.strictSame(await lab.lines(CONTAINERS, BOTH), containers)
         t.equal((await cluster.visit(SITE, 'core-02')).body, 'built here')
       },
-      async 'plain restic reads the last point'(t) {
+      async 'plain restic reads the last backup'(t) {
         const writer = await (await Postgres.through(lab, 'core-02')).writer(250).start()
         t.teardown(() => writer.stop())
         const [before, number, after] = [writer.acknowledged, await backUp(lab, 'shop'), writer.acknowledged]
@@ -143,7 +143,7 @@ await t.test(
         await rm(join(lab.folder, 'shop'), { recursive: true })
         await (await PlainRestic.open(kit, 'apps/shop')).restore(number, join(orlop.home, 'restored'))
         rows = await checkPostgres(join(orlop.home, 'restored/volumes/shop_db'))
-        isBetween(t, rows, before, after + 1, `point ${number}`)
+        isBetween(t, rows, before, after + 1, `backup ${number}`)
       },
       async 'a new cluster gets apps, data, built images and certificates from the kit alone'(t) {
         cluster.alive = ['core-01']

@@ -19,7 +19,7 @@ const VARYING: readonly [RegExp, string][] = [
   [/\b[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d\b/g, 'TIME'],
   [/\b(\d{4}-\d\d-\d\d )?\d\d:\d\d UTC\b/g, 'TIME'],
   [/\b\d{4}\.\d{3,4}\.\d+\b/g, 'RELEASE'],
-  [/\bpoint \d+\b/g, 'POINT'],
+  [/\bbackup \d+\b/g, 'BACKUP'],
   [/\[\d+\]:/g, '[PID]:'],
   // Machines lease their blocks in the order in which Docker starts.
   [/\b10\.184\.\d+\.\d+\b/g, 'CONTAINER'],

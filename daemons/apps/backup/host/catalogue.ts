@@ -100,7 +100,7 @@ export async function sourcesOf(
 
 /** `unreadableAt` is the note about a place with a snapshot that cannot be listed. */
 export function unreadableAt(place: string): string {
-  return `a point at ${place} is too damaged to be listed, and may be newer than those that are`
+  return `a backup at ${place} is too damaged to be listed, and may be newer than those that are`
 }
 
 /** `olderThan` offers the next older point that is not known to be damaged, if there is one. */
@@ -108,7 +108,7 @@ export function olderThan({ points }: { points: readonly Stored[] }, app: string
   const older = points.find(one => newestFirst(one, point) > 0 && !one.isDamaged)
   if (older === undefined) return []
   return [
-    `fleetctl restore ${app} ${shortName(older, points)} restores the point of ${timeText(older.at, Date.now())}`,
+    `fleetctl restore ${app} ${shortName(older, points)} restores the backup of ${timeText(older.at, Date.now())}`,
   ]
 }
 
@@ -116,7 +116,7 @@ export function olderThan({ points }: { points: readonly Stored[] }, app: string
 export function pointIn({ points, notes }: Catalogue, app: string, word: string): Found {
   const point = findPoint(points, word)
   if (point !== undefined) return point
-  const lack = `${app} has no point${word && ` ${JSON.stringify(word)}`}`
+  const lack = `${app} has no backup${word && ` ${JSON.stringify(word)}`}`
   throw new UserError(
     notes.length > 0 ? `${lack} within reach: ${notes.join('; ')}` : lack,
     `fleetctl backups ${app} lists them`,

@@ -17,7 +17,7 @@ export async function deletePoints({ context, places, keeper }: Engine, name: st
   if (on !== undefined && !isDirect && sites.find(({ id }) => id === on.id)?.state === 'away')
     throw new UserError(
       `appd on its backup machine ${on.name} does not answer`,
-      'delete the points when it does',
+      'delete the backups when it does',
     )
   const emptied: string[] = []
   const repository = offsite && (await places.offsite(offsite, name))

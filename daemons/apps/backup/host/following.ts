@@ -89,7 +89,7 @@ export class Following {
     const { on, generation, isDirect, home } = this.#recordOf(name)!
     const lack =
       on === undefined
-        ? `it has no point yet. fleetctl backup ${name} makes one`
+        ? `it has no backup yet. fleetctl backup ${name} makes one`
         : isDirect || on.id === home.id
           ? 'no other machine takes its backups'
           : undefined
@@ -152,7 +152,7 @@ export class Following {
       reasonOf: error => reasonOf(error, this.#context),
       onChange: why => {
         if (why !== undefined) {
-          log(`${name}: PostgreSQL in ${printable(placeText(place))} needs a new point, because ${why}`)
+          log(`${name}: PostgreSQL in ${printable(placeText(place))} needs a new backup, because ${why}`)
           app.waits.set(place, { since: app.waits.get(place)?.since ?? Date.now(), why })
         }
         // The timed look reports a failure.

@@ -86,7 +86,7 @@ export async function collect(
   if (isKept) return {}
   const names = lacking({ offered, present: await own.points(), retention })
   if (names.length > 0)
-    throw new UserError(`the points ${names.join(', ')} are damaged or of a drill, and stay on ${from.name}`)
+    throw new UserError(`the backups ${names.join(', ')} are damaged or of a drill, and stay on ${from.name}`)
   const doubt = `the backups of ${app} at ${own.access.place} are damaged, so those on ${from.name} stay`
   if (records.get(`keeper.${app}`)?.damage !== undefined) throw new UserError(doubt)
   if ((await inspect(own, 'all')).kind !== 'sound') throw new Unsound(doubt)

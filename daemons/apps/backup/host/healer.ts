@@ -71,7 +71,8 @@ export class Healer {
     const healed = (await this.#points()).filter(point => point.marks && !after.damaged.has(nameOf(point)))
     if (after.isAllRead && healed.length > 0)
       done(await this.#remover.unmark(this.#name, this.#repository, healed))
-    const share = ({ size }: ReadonlySet<string>): string => `${size} of ${namesOf(points).size} points there`
+    const share = ({ size }: ReadonlySet<string>): string =>
+      `${size} of ${namesOf(points).size} backups there`
     if (after.finding.kind === 'sound') {
       const all = before.damaged.union(marked)
       const fate = all.size === 0 ? 'It is healed' : `${share(all)} were damaged, and are healed`

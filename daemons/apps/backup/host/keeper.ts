@@ -279,7 +279,7 @@ export class Keeper {
       if (room !== undefined && isOver) await this.note(app, { room: undefined })
       return false
     }
-    const fate = spareBytes(usage) <= 0 ? 'takes no new points' : 'will soon take no new points'
+    const fate = spareBytes(usage) <= 0 ? 'takes no new backups' : 'will soon take no new backups'
     const why = `it leaves a fifth of its disk free, and so ${fate}. Free some room there, lower --keep, or choose another machine with --on`
     if (room?.why !== why || isOld(OFFER_MINUTES))
       await this.note(app, { room: { ...problemOf(room, why), at: Date.now() } })

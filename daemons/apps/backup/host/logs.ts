@@ -99,7 +99,7 @@ export class Logs {
     if ((await this.store.bytesOf(app)) > LOG_BYTES_MAX)
       throw new Refusal(
         NO_ROOM,
-        `${name} has ${sizeText(LOG_BYTES_MAX)} of log, and takes more after a point`,
+        `${name} has ${sizeText(LOG_BYTES_MAX)} of log, and takes more after the next backup`,
       )
   }
 }

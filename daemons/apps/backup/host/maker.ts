@@ -155,7 +155,7 @@ export class Maker {
     else this.#frozenInVain.delete(job.name)
     if ('error' in result) {
       if (signal.aborted) return result
-      if (problem?.why !== result.error) log(`${job.name}: no point: ${result.error}`)
+      if (problem?.why !== result.error) log(`${job.name}: no backup was made: ${result.error}`)
       const failed = {
         failures: old.failures + 1,
         problem: problemOf(problem, result.error),
@@ -243,7 +243,7 @@ export class Maker {
     const { record, repository } = await this.#aim(app, old, cause !== 'timer')
     const { on, isDirect, parent, generation, number = 0 } = record
     if (on?.id === record.home.id && !isDirect)
-      notes.push('its points are on its own disk, and do not survive that')
+      notes.push('its backups are on its own disk, and would be lost with it')
     if (this.#recordOf(app) === undefined) throw new UserError(`${app} has another home now`)
     // The number is spent first: a point may become whole although this daemon never hears of it.
     await records.put(`home.${app}`, { ...record, notes, begunAt: Date.now() })

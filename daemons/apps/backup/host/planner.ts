@@ -77,12 +77,12 @@ function damageNotes(catalogue: Catalogue, app: string, point: Found, allowsDama
         ...older,
       ].join(', and ')
     : ', and comes from another place'
-  return [`point ${number} is damaged at ${damaged.join(' and ')}${fate}`]
+  return [`backup ${number} is damaged at ${damaged.join(' and ')}${fate}`]
 }
 
 function behindNotes(point: Found, newest: Point | undefined): string[] {
   const isBehind = newest !== undefined && nameOf(newest) !== nameOf(point) && newest.number > point.number
-  return isBehind ? [`the newer point ${newest.number} is not within reach`] : []
+  return isBehind ? [`the newer backup ${newest.number} is not within reach`] : []
 }
 
 /** `Planner` plans restores and moves, and begins them by writing the head. */

@@ -86,7 +86,7 @@ export class PointReader {
       } catch (error) {
         signal?.throwIfAborted()
         if (!(error instanceof UserError) || this.#context.signal.aborted) throw error
-        this.#context.log(`${this.#app}: point ${copy.number} at ${copy.place}: ${error.message}`)
+        this.#context.log(`${this.#app}: backup ${copy.number} at ${copy.place}: ${error.message}`)
         failures.push({ copy, error })
         isChecked = (await this.#askForCheck(copy)) || isChecked
       }
@@ -111,8 +111,8 @@ export class PointReader {
       ...olderThan(catalogue, this.#app, point),
     ]
     throw new UserError(
-      `point ${point.number} cannot be restored from any place (${[...reasons, ...catalogue.notes].join('; ')})`,
-      ways.join('; ') || 'it is the oldest point. Run the command again if the fault was a passing one',
+      `backup ${point.number} cannot be restored from any place (${[...reasons, ...catalogue.notes].join('; ')})`,
+      ways.join('; ') || 'it is the oldest backup. Run the command again if the fault was a passing one',
     )
   }
 

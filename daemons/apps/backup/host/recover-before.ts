@@ -31,7 +31,7 @@ import { reasonOf } from './work.ts'
 const SECRETS =
   "the apps start with the secrets and the users' passwords that the intruder could read: change them all"
 const SAME_PLACE =
-  '--from is the place that the intruder could write to, so a point may be forged with any time'
+  '--from is the place that the intruder could write to, so a backup may be forged with any time'
 
 /**
  * `recoverBefore` reads the old backups, and never writes to them. The cluster keeps its own password, and stores
@@ -73,7 +73,7 @@ export async function recoverBefore(
   body.lines = [
     ...(await clusterLines(call, source, resumed)),
     ...entries.flatMap(({ line, wanted, data = [] }) => [line, ...revisionLines(wanted, data)]),
-    `The backups get a new password, and go to ${shownUrl(to.url)}. Older points stay at ${shownUrl(from.url)}.`,
+    `New backups get a new password, and go to ${shownUrl(to.url)}. Older backups stay at ${shownUrl(from.url)}.`,
   ]
   const secrets = [SECRETS, ...leftBehind(manifest)]
   body.notes.push(...secrets)
@@ -82,7 +82,7 @@ export async function recoverBefore(
   if (isPlan) return body
   // An intruder with a login to the source must not slip a point in between the plan and the yes.
   if (request.digest !== body.digest)
-    throw new UserError('the points have changed since the plan', 'run the command again, and read its plan')
+    throw new UserError('the backups have changed since the plan', 'run the command again, and read its plan')
   if (writableOffsite(context.records)?.url !== to.url)
     throw new UserError('the off-site place has changed since the plan', 'run the command again')
   const left = due.flatMap(({ name, isUndeployed }) => (isUndeployed ? [] : name))
@@ -174,10 +174,10 @@ async function copyPoint(
     await places.offsite(kit.offsite, name, kit.password),
     await places.offsite(offsite, name),
   ]
-  progress(`copying point ${stored.number} of ${name} to ${fresh.access.place}`)
+  progress(`copying backup ${stored.number} of ${name} to ${fresh.access.place}`)
   await keeper.initOffsite(name, fresh, old)
   await fresh.copyFrom(old, [stored])
   // A restore asks for a point by its name, which a forger chooses.
   if ((await fresh.wholePoints())?.some(one => nameOf(one) === nameOf(stored) && one.tree !== stored.tree))
-    throw new UserError(`${fresh.access.place} has another point ${stored.number}`, 'choose an empty place')
+    throw new UserError(`${fresh.access.place} has another backup ${stored.number}`, 'choose an empty place')
 }

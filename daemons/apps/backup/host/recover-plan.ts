@@ -22,7 +22,7 @@ import { machineNamed, roomiest, targetRefusals } from './planner.ts'
 import { beforeText, type Call, pointsBefore, type Source } from './recover-source.ts'
 import { reasonOf } from './work.ts'
 
-const FORGED = 'its point names it wrongly, and was not made by a cluster'
+const FORGED = 'its backup names it wrongly, and was not made by a cluster'
 
 export interface Entry extends Pick<Planned, 'head'> {
   name: string
@@ -59,7 +59,7 @@ export async function planApps(
       if (!isAppName(name) || (revision ?? { app: name }).app !== name) throw new UserError(FORGED)
       const fate =
         source.before === undefined ? `fleetctl restore ${name} brings it back` : 'they stay at --from'
-      if (isUndeployed) body.notes.push(`${name} was undeployed. If it has points, ${fate}`)
+      if (isUndeployed) body.notes.push(`${name} was undeployed. If it has backups, ${fate}`)
       else if (revision === undefined)
         entries.push(await planData(call, source, name, home, { app, apps, sites }, body))
       else {
@@ -163,18 +163,18 @@ async function newestOf(
   if (isIncomplete) notes.push(`${name}: ${unreadableAt(OFFSITE)}`)
   const [point] = pointsBefore(points, before, name, notes)
   if (point === undefined)
-    throw new UserError(`it has no point off-site${beforeText(before)}`, 'deploy its Compose file')
+    throw new UserError(`it has no backup off-site${beforeText(before)}`, 'deploy its Compose file')
   // With `--before` no other point reaches the new place, so `restore` would find none.
   const older =
-    before === undefined ? olderThan({ points }, name, point) : ['an earlier --before takes an older point']
+    before === undefined ? olderThan({ points }, name, point) : ['an earlier --before takes an older backup']
   const manifest = await repository.manifest<AppManifest>(point.id).catch(error => {
     throw new UserError(
-      `its point ${point.number} cannot be read: ${reasonOf(error, context)}`,
+      `its backup ${point.number} cannot be read: ${reasonOf(error, context)}`,
       older[0] && `afterwards, ${older[0]}`,
     )
   })
   if (point.isDamaged)
-    notes.push([`${name}: point ${point.number} is damaged, so it may fail`, ...older].join('; '))
+    notes.push([`${name}: backup ${point.number} is damaged, so it may fail`, ...older].join('; '))
   return { point, manifest }
 }
 

@@ -82,12 +82,12 @@ export async function openSource(
     } catch (error) {
       if (!hasStatus(error, 1)) throw error
       notes.push(
-        `the cluster's point of ${timeText(point.at, Date.now())} is damaged: ${reasonOf(error, context)}`,
+        `the cluster's backup of ${timeText(point.at, Date.now())} is damaged: ${reasonOf(error, context)}`,
       )
     }
   throw new UserError(
     [
-      `${repository.access.place} has no whole point of a cluster${beforeText(before)}`,
+      `${repository.access.place} has no whole backup of a cluster${beforeText(before)}`,
       ...notes.slice(0, 1),
     ].join('; '),
   )
@@ -104,7 +104,7 @@ export function pointsBefore(
   const earlier = points.filter(({ at }) => at < before)
   if (earlier.length < points.length)
     notes.push(
-      `${name} has later points, so --from is not a copy as of that time, and an earlier point may be forged`,
+      `${name} has later backups, so --from is not a copy as of that time, and an earlier backup may be forged`,
     )
   return earlier
 }

@@ -49,7 +49,7 @@ t.test('the plan has both times, from the machine whose log reaches furthest', a
     bytes: 200,
     lines: [
       "PostgreSQL's log then brings shop_db/18/docker to 2020-03-04 14:22:32 UTC, and /srv/stats to 2020-03-04 14:22:31 UTC, or later if more of it arrives.",
-      'All other data is of 2020-03-04 14:15 UTC, so rows may name files that are missing. fleetctl restore shop 7 restores the point alone.',
+      'All other data is of 2020-03-04 14:15 UTC, so rows may name files that are missing. fleetctl restore shop 7 restores the backup without the log.',
     ],
     notes: [],
   })
@@ -63,7 +63,7 @@ t.test('it names each log that is left out', async t => {
   t.equal(damaged.log.at, AT)
   t.strictSame(damaged.notes, [
     "PostgreSQL's log on core-02 is left out: it is away",
-    'no log of PostgreSQL in /srv/stats follows this point, so it is as old as the point',
+    'no log of PostgreSQL in /srv/stats follows this backup, so that database is as old as the backup',
     'the log of shop_db/18/docker is damaged on core-03, and is replayed up to the damage',
   ])
   const logs = { 2: [], 3: [logOf(DB, 5), logOf(STATS, 5)] }
@@ -71,13 +71,13 @@ t.test('it names each log that is left out', async t => {
     bytes: 0,
     lines: [],
     notes: [
-      "core-01 has a release that restores the point without PostgreSQL's log. Update it first, or choose another machine",
+      "core-01 has a release that restores the backup without PostgreSQL's log. Update it first, or choose another machine",
     ],
   })
   t.equal(
     (await plan(logs, { data: ['volume shop_up'] })).log,
     undefined,
-    'the point has skipped the databases',
+    'the backup has skipped the databases',
   )
 })
 

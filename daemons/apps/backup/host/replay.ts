@@ -55,12 +55,14 @@ export async function planReplay(context: Context, places: Places, wanted: Wante
   const isExpected = isFollowed(policyOf(context.records.get('settings'), app))
   for (const { place, state } of isExpected ? databases : [])
     if (state !== 'stopped' && !best?.logs.some(({ stream }) => stream.place === place))
-      notes.push(`no log of PostgreSQL in ${nameOf(place)} follows this point, so it is as old as the point`)
+      notes.push(
+        `no log of PostgreSQL in ${nameOf(place)} follows this backup, so that database is as old as the backup`,
+      )
   if (best === undefined) return alone([])
   const target = sites.find(({ id }) => id === homeId)
   if (target?.state === 'ready' && target.logs === undefined)
     return alone([
-      `${target.name} has a release that restores the point without PostgreSQL's log. Update it first, or choose another machine`,
+      `${target.name} has a release that restores the backup without PostgreSQL's log. Update it first, or choose another machine`,
     ])
   const { site, logs, at } = best
   for (const { stream } of logs.filter(({ isDamaged }) => isDamaged))
@@ -75,7 +77,7 @@ export async function planReplay(context: Context, places: Places, wanted: Wante
     bytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
     lines: [
       `PostgreSQL's log then brings ${reaches.join(', and ')}, or later if more of it arrives.`,
-      `All other data is of ${timeText(point.at, now)}, so rows may name files that are missing. fleetctl restore ${app} ${word} restores the point alone.`,
+      `All other data is of ${timeText(point.at, now)}, so rows may name files that are missing. fleetctl restore ${app} ${word} restores the backup without the log.`,
     ],
     notes,
   }

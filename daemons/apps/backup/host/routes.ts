@@ -107,7 +107,7 @@ function exportRoutes({ context, places, scratch }: Engine): Route[] {
           `${context.machine.name} has no room to unpack ${sizeText(roomFor(point))}`,
           'ask another machine by --tunnel',
         )
-      progress(`unpacking point ${point.number} on ${context.machine.name}`)
+      progress(`unpacking backup ${point.number} on ${context.machine.name}`)
       await using reader = await PointReader.open(context, places, name, nameOf(point))
       const unpacked = await reader.read(copy => scratch.unpack(copy.repository, copy, progress))
       scratch.offer(unpacked)
@@ -119,7 +119,7 @@ function exportRoutes({ context, places, scratch }: Engine): Route[] {
       async answer(exchange, id) {
         await using unpacked = scratch.claim(id!)
         if (unpacked === undefined)
-          throw new Refusal(404, 'the unpacked point is gone', 'run the command again')
+          throw new Refusal(404, 'the unpacked backup is gone', 'run the command again')
         const { manifest, folder } = unpacked
         await exchange.archive(
           packData(
@@ -194,7 +194,7 @@ async function backUp(
   if (home === undefined || made.length === 0) throw new UserError(`${name} has no data`)
   const machine = (await fleet.look()).machines.get(home.id)
   if (machine === undefined) throw new UserError(`${home.name} has the data of ${name}, and is unreachable`)
-  progress(`making a point on ${home.name}`)
+  progress(`making a backup on ${home.name}`)
   const record = await places.ask<HomeRecord>(machine, name, 'point', {}, progress)
   await caughtUp(context, () => records.get('settings') !== undefined)
   if (writableOffsite(records) && !record.isDirect) progress(`${record.on!.name} sends it off-site`)

@@ -34,7 +34,7 @@ const LOOKS_PER_MINUTE = 60
 const READERS_MINUTES_MAX = 2
 
 function aloneAdvice(app: string, { number }: Stored): string {
-  return `fleetctl restore ${app} ${number} restores the point alone`
+  return `fleetctl restore ${app} ${number} restores the backup without the log`
 }
 
 /** `Tester` checks the repositories of a backup machine daily, and tries a restore weekly. */
@@ -142,9 +142,9 @@ export class Tester {
     try {
       const [repository] = await this.#keeper.repositoriesOf(app)
       const point = (await repository?.wholePoints())?.find(({ isDamaged }) => !isDamaged)
-      if (point === undefined) throw new UserError('the repository has no sound point')
+      if (point === undefined) throw new UserError('the repository has no sound backup')
       test.point = point.number
-      progress?.(`unpacking point ${point.number} on ${machine.name}`)
+      progress?.(`unpacking backup ${point.number} on ${machine.name}`)
       if (await this.#scratch.hasRoomFor(point)) {
         await using unpacked = await this.#scratch.unpack(repository!, point, progress)
         isUnpacked = true
@@ -174,7 +174,7 @@ export class Tester {
     try {
       return this.#logs && (await replayHere(this.#logs, app, point, { paths, mounts: mountsOf(revision) }))
     } catch (error) {
-      const why = `PostgreSQL's log cannot be laid over the point: ${reasonOf(error, this.#context)}`
+      const why = `PostgreSQL's log cannot be laid over the backup: ${reasonOf(error, this.#context)}`
       throw new UserError(why, aloneAdvice(app, point))
     }
   }

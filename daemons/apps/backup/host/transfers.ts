@@ -59,7 +59,7 @@ export class Transfers {
     if (job === undefined || !(await isThere(tools.marker))) return { made: [] }
     return await this.#once(name, `guard ${revision} ${app.head.last}`, async () => {
       const { point } = await this.#maker.point(job, { cause: 'deploy' }).catch(error => {
-        const why = `no point of the data could be made: ${reasonOf(error, this.#context)}`
+        const why = `no backup of the data could be made: ${reasonOf(error, this.#context)}`
         throw new UserError(why, 'mend that, or deploy with --no-backup')
       })
       return { made: [], point: String(point.number) }
@@ -162,11 +162,11 @@ export class Transfers {
       .read(copy => unpack(copy, 'report'), { signal, settle })
       .finally(unsubscribe)
     this.lost.set(name, lost)
-    for (const path of lost) log(`${name}: ${printable(path)} is damaged in point ${word}, and is left out`)
+    for (const path of lost) log(`${name}: ${printable(path)} is damaged in backup ${word}, and is left out`)
     await this.#replay(app, manifest.revision, at).catch(error => {
-      const why = `PostgreSQL's log cannot be laid over the point: ${reasonOf(error, this.#context)}`
+      const why = `PostgreSQL's log cannot be laid over the backup: ${reasonOf(error, this.#context)}`
       if (!head.transfer!.allowsDamage)
-        throw new UserError(why, `fleetctl restore ${name} ${word} restores the point alone`)
+        throw new UserError(why, `fleetctl restore ${name} ${word} restores the backup without the log`)
       log(`${name}: ${why}`)
     })
     await this.#replacement.noteUnpacked(

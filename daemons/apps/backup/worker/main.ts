@@ -6,7 +6,7 @@ import { makePoints } from './host/points.ts'
 import { unpack } from './host/unpack.ts'
 import { ORDER_FILE, type Order, PROGRESS_FILE, RESULT_FILE, type Results } from './orders.ts'
 
-const HELP = `orlop-backup makes and unpacks points for appd. People use fleetctl backups instead.
+const HELP = `orlop-backup saves and unpacks the data of apps for appd. People use fleetctl backups instead.
 
 usage: orlop-backup FOLDER   carries out FOLDER/${ORDER_FILE}, in a mount namespace of its own
 `

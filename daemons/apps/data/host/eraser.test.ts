@@ -61,7 +61,11 @@ t.test('the home, and data that no move or restore has left behind, are not left
   await disk.data.deleteLeftovers('shop', { ...MOVED, home: HERE })
   t.strictSame(disk.rows(), unpacked, 'on the home')
   await disk.data.deleteLeftovers('shop', elsewhere)
-  t.strictSame([disk.rows(), await disk.data.hasData('shop')], [before, true], 'only the unpacked point goes')
+  t.strictSame(
+    [disk.rows(), await disk.data.hasData('shop')],
+    [before, true],
+    'only the unpacked backup goes',
+  )
 })
 
 t.test('a machine that has only adopted data keeps its record of that', async t => {

@@ -76,7 +76,7 @@ t.test('each call of the removal of old data fails once: only that goes', async 
   await survives(t, disk, () => disk.tend('shop', AT_HOME, 2), both('point'))
 })
 
-t.test('each call of a discard fails once: a part of a point never passes for the whole', async t => {
+t.test('each call of a discard fails once: a part of a backup never passes for the whole', async t => {
   const disk = await home(t)
   await disk.unpack(SHOP, 1)
   const isSafe = async rows =>
@@ -85,13 +85,13 @@ t.test('each call of a discard fails once: a part of a point never passes for th
   await survives(t, disk, work, both('shop'), isSafe)
 })
 
-t.test('a swap takes only the whole point of its own transfer', async t => {
+t.test('a swap takes only the whole backup of its own transfer', async t => {
   const disk = await home(t)
   const { replacement, root } = disk
   await disk.unpack(SHOP, 1)
   const holds = [await replacement.holds('shop', 1, 'other'), await replacement.holds('shop', 3, 'name')]
   t.strictSame(holds, [false, false])
-  await t.rejects(replacement.swap('shop', 3), /the unpacked point is gone/)
+  await t.rejects(replacement.swap('shop', 3), /the unpacked backup is gone/)
   const incoming = { app: 'shop', data: SHOP.data }
   t.equal((await replacement.prepare(incoming, 1)).source, 'name id', 'a repeated step goes on')
   t.equal((await replacement.prepare(incoming, 3)).source, undefined)
@@ -107,7 +107,7 @@ t.test('a swap takes only the whole point of its own transfer', async t => {
   )
 })
 
-t.test('files that a crash has left beside the data get into no point', async t => {
+t.test('files that a crash has left beside the data get into no backup', async t => {
   const disk = await home(t)
   disk.write('/srv/new.orlop-new/new/stale/rows', 'stale')
   await disk.unpack(SHOP, 1)
@@ -170,7 +170,7 @@ t.test("a machine sets data aside only as a former home, and only what is the ap
   t.strictSame(disk.rows(), { '/srv/new': 'shop', 'shop_db/_data.orlop-old-3': 'shop' })
 })
 
-t.test('a new home must have the configuration that a point or an archive lacks', async t => {
+t.test('a new home must have the configuration that a backup or an archive lacks', async t => {
   const disk = await home(t)
   const revision = app(
     volume('db', '/a'),

@@ -100,7 +100,7 @@ t.test('a ledger that is lost, damaged or unreadable for a moment opens no way i
   await t.resolves(disk.deploy(named('shop', FIXED)), 'the app itself gets its volume back')
 })
 
-t.test('a point on its way keeps its place, and is not swapped in under a newcomer', async t => {
+t.test('a backup on its way keeps its place, and is not swapped in under a newcomer', async t => {
   const disk = new Disk(t)
   disk.write('/srv/db/rows', 'older')
   await disk.unpack(at('shop', '/srv/db'), 1)

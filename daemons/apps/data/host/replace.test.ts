@@ -85,10 +85,10 @@ t.test(
   },
 )
 
-t.test('a point that is not unpacked whole takes no place, and is discarded with its transfer', async t => {
+t.test('a backup that is not unpacked whole takes no place, and is discarded with its transfer', async t => {
   const { replacement, rows, unpack, tend, paths } = await home(t)
   await unpack()
-  await t.rejects(replacement.swap('shop', 1), /the unpacked point is gone/)
+  await t.rejects(replacement.swap('shop', 1), /the unpacked backup is gone/)
   const beside = () => fs.readdir(dirname(paths[0]))
   await tend({ generation: 1, newHome: HOME, transfer: {}, transferredIn: undefined })
   await tend({ generation: 0, transferredIn: undefined })
@@ -98,7 +98,7 @@ t.test('a point that is not unpacked whole takes no place, and is discarded with
 })
 
 t.test(
-  'replaced data is deleted only if a point holds it, and the new data runs and has a point',
+  'replaced data is deleted only if a backup holds it, and the new data runs and has a backup',
   async t => {
     for (const isSaved of [false, true])
       await t.test(isSaved ? 'saved' : 'not saved', async t => {
@@ -120,7 +120,7 @@ t.test(
   },
 )
 
-t.test('a former home renames what was made there, and deletes nothing that no point holds', async t => {
+t.test('a former home renames what was made there, and deletes nothing that no backup holds', async t => {
   const { replacement, state, rows, tend, mayStart } = await home(t)
   const elsewhere = { home: { id: 'b' } }
   await replacement.noteSaved('shop', 1)

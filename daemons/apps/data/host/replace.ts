@@ -194,7 +194,7 @@ export class Replacement {
       const { unpacked, swappingIn: _, savedIn, disks = {}, ...rest } = before
       if (unpacked?.generation !== generation || unpacked.made === undefined)
         throw new UserError(
-          `the unpacked point is gone from ${this.#options.machine.name}`,
+          `the unpacked backup is gone from ${this.#options.machine.name}`,
           'run the command again',
         )
       // A swap that has begun must end, so all that can refuse it comes first.
@@ -275,7 +275,7 @@ export class Replacement {
         await rm(path, { recursive: true, force: true })
         const now = await this.#ledgers.read(app)
         await this.#ledgers.save(app, { ...now, old: now.old!.filter(one => one.path !== path) })
-        log(`${app}: its old data is deleted, since a point has it (${path})`)
+        log(`${app}: its old data is deleted, since a backup has it (${path})`)
       }
       if (head.home?.id === machine.id && !head.transfer && (head.generation ?? 0) > (ledger.generation ?? 0))
         await this.#ledgers.save(app, { ...(await this.#ledgers.read(app)), generation: head.generation! })

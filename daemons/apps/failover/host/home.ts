@@ -88,7 +88,7 @@ export class FencedHome {
     if (!policyOf(records.get('settings'), this.#app).failoverMs) return { kind: 'free' }
     const { home, on, isDirect } = records.get(`home.${this.#app}`) ?? {}
     if (home?.id !== machine.id || on === undefined || on.id === machine.id || isDirect)
-      return { kind: 'free', why: 'no other machine has its points' }
+      return { kind: 'free', why: 'no other machine has its backups' }
     const view = fleet.view()
     // The mesh also counts the machines that are down. A fence that can lead to no failover could only do harm.
     const isFew =

@@ -36,8 +36,8 @@ export async function tryFailover(context: Context, app: AppState, lease: HomeLe
           const { last } = records.get(`home.${app.name}`) ?? {}
           const [number, generation] = head.transfer!.point!.split('g').map(Number)
           if (last === undefined || generation! < last.generation || number! < last.number)
-            throw new UserError('its newest point is not within reach')
-          if (head.target !== app.head.good) throw new UserError('its newest point is of another revision')
+            throw new UserError('its newest backup is not within reach')
+          if (head.target !== app.head.good) throw new UserError('its newest backup is of another revision')
           await commit()
           const places = { from: lease.home, to: machine, generation: head.generation! }
           return {

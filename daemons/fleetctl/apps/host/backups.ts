@@ -94,7 +94,7 @@ export async function backup(context: Context, appd: Appd): Promise<number> {
   const { flags, io } = context
   const [word] = operands(context, 1, 1, 'backup APP')
   const [{ name }, isTested] = [await existing(appd, word!), flags.on('test')]
-  const plan = `A point of ${name} will be made while it runs${isTested ? ', and tested' : ''}.`
+  const plan = `A backup of ${name} will be made while it runs${isTested ? ', and tested' : ''}.`
   if (!(await mayProceed(context, [plan], 'Back up?'))) return 0
   const row = await appd.lines<BackupRow>(backupPath(name, 'point'), { isTested })
   io.out(flags.on('json') ? jsonText(row) : linesText(madeLines(row, isTested)))
@@ -160,7 +160,7 @@ function unknownApp(name: string, { apps }: BackupsBody): Failure {
     apps.map(row => row.name),
   )
   return new Failure(
-    `no app ${JSON.stringify(name)} has data or points; ${meant ? `did you mean ${meant}?` : 'fleetctl backups lists them'}`,
+    `no app ${JSON.stringify(name)} has data or backups; ${meant ? `did you mean ${meant}?` : 'fleetctl backups lists them'}`,
   )
 }
 
@@ -171,14 +171,14 @@ async function deletePoints(name: string, context: Context, appd: Appd): Promise
   if (!(await mayProceed(context, plan))) return 0
   await confirm(
     context,
-    `DELETE all points of ${name}${isAppendOnly ? ' on the machines' : ', also off-site'}?`,
+    `DELETE all backups of ${name}${isAppendOnly ? ' on the machines' : ', also off-site'}?`,
   )
   const places = await appd.lines<string[]>(backupPath(name, 'delete'), {})
   context.io.out(
     linesText([
       places.length === 0
-        ? `${name} has no points${isAppendOnly ? ' on the machines' : ''}`
-        : `The points of ${name} are deleted: ${places.join(', ')}`,
+        ? `${name} has no backups${isAppendOnly ? ' on the machines' : ''}`
+        : `The backups of ${name} are deleted: ${places.join(', ')}`,
     ]),
   )
   return 0
@@ -192,15 +192,15 @@ async function deleteDamaged(name: string | undefined, context: Context, appd: A
   const plan: string[] = []
   for (const row of rows) plan.push(...damagePlan(row.name, (await pointsOf(row.name, appd)).points))
   plan.push(
-    ...(name === undefined ? ["The damaged points of the cluster's keys will be deleted."] : []),
+    ...(name === undefined ? ["The damaged backups of the cluster's keys will be deleted."] : []),
     'Files of snapshots that cannot be read will be deleted on the machines.',
     ...(body.protection?.isAppendOnly ? [STAYS_OFFSITE] : []),
     ...rows.flatMap(({ problems }) => (problems.damage ? `note: ${problems.damage.why}` : [])),
   )
   if (!(await mayProceed(context, plan))) return 0
-  await confirm(context, 'DELETE the damaged points?')
+  await confirm(context, 'DELETE the damaged backups?')
   const lines = await appd.lines<string[]>(`${BACKUPS_PATH}/delete-damaged`, { app: name })
-  context.io.out(linesText(lines.length === 0 ? ['No point is damaged.'] : lines))
+  context.io.out(linesText(lines.length === 0 ? ['No backup is damaged.'] : lines))
   return 0
 }
 
@@ -252,8 +252,8 @@ export async function setPlace(
     ? await appd.lines<{ protection?: Protection }>(`${BACKUPS_PATH}/offsite`, { offsite })
     : {}
   const copies = offsite
-    ? `${hasInterval ? 'Points are' : 'Each point is'} now also sent to ${shownUrl(offsite.url)}.`
-    : 'No more points are sent off-site. Those that are there stay.'
+    ? `${hasInterval ? 'Backups are' : 'Each backup is'} now also sent to ${shownUrl(offsite.url)}.`
+    : 'No more backups are sent off-site. Those that are there stay.'
   io.out(
     linesText([
       ...(flags.given('to') ? [copies] : []),

@@ -30,7 +30,7 @@ export async function exportData(
     )
   const at = flags.text('at')
   if (flags.given('at') && (flags.on('live') || !/^(last|\d+(g\d+)?)$/.test(at)))
-    throw new Failure(`--at takes last, or a point that fleetctl backups ${name} lists, and no --live`, 2)
+    throw new Failure(`--at takes last, or a number that fleetctl backups ${name} lists, and no --live`, 2)
   const pathOfPoint = async (): Promise<string> => {
     const { id } = await appd.lines<{ id: string }>(backupPath(name, 'unpack'), {
       point: at.replace('last', ''),

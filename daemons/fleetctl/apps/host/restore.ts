@@ -22,9 +22,9 @@ import { existing, operands } from './named.ts'
 /** `restore` also serves an app that etcd does not know. */
 export async function restore(context: Context, appd: Appd): Promise<number> {
   const { flags } = context
-  const [name, point] = operands(context, 1, 2, 'restore APP [POINT]')
+  const [name, point] = operands(context, 1, 2, 'restore APP [BACKUP]')
   if (point !== undefined && !/^\d+(g\d+)?$/.test(point))
-    throw new Failure(`a point is a number; fleetctl backups ${name} lists them`, 2)
+    throw new Failure(`BACKUP must be a number; fleetctl backups ${name} lists them`, 2)
   if (flags.given('home') && flags.text('home') === '') throw new Failure('--home has an empty value', 2)
   const request = {
     ...(point && { point }),
@@ -116,7 +116,7 @@ async function nameLost(name: string, { io }: Context, appd: Appd): Promise<void
   const { lost = {} } = machines.find(({ id }) => id === home?.id) ?? {}
   const paths = Object.hasOwn(lost, name) ? lost[name]! : []
   const heading =
-    'These files are damaged in the point, and are left out. What remains of one is beside it, as NAME.orlop-damaged:'
+    'These files are damaged in the backup, and are left out. What remains of one is beside it, as NAME.orlop-damaged:'
   if (paths.length > 0) io.out(linesText([heading, ...paths.map(path => `  ${printable(path)}`)]))
 }
 

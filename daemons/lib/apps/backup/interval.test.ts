@@ -34,30 +34,33 @@ function play(everyMs: number, pointMs: number, days: number) {
   return { count, late, lagMs, own, offsite }
 }
 
-t.test('any interval sends one point in each, none late, and serves each period that is as long', async t => {
-  for (const [minutes, pointMs, days] of [
-    [20, 15 * MINUTE + 4_000, 3],
-    [45, 15 * MINUTE + 4_000, 3],
-    [7 * 60, HOUR + 4_000, 20],
-    [24 * 60, HOUR + 4_000, 20],
-    [100 * 60, 5 * HOUR, 150],
-    [168 * 60, 5 * HOUR, 150],
-  ] as const) {
-    const everyMs = minutes * MINUTE
-    const { count, late, lagMs, own, offsite } = play(everyMs, pointMs, days)
-    t.strictSame(late, [], `${minutes} minutes`)
-    t.ok(Math.abs(count - (days * DAY) / everyMs) <= 2, `${count} copies`)
-    t.ok(lagMs <= everyMs + pointMs)
-    const isServed = (kept: Stored): boolean =>
-      offsite.some(({ at }) => Math.abs(at - kept.at) <= everyMs + pointMs)
-    t.strictSame(
-      own.filter(kept => !isServed(kept)),
-      [],
-    )
-  }
-})
+t.test(
+  'any interval sends one backup in each, none late, and serves each period that is as long',
+  async t => {
+    for (const [minutes, pointMs, days] of [
+      [20, 15 * MINUTE + 4_000, 3],
+      [45, 15 * MINUTE + 4_000, 3],
+      [7 * 60, HOUR + 4_000, 20],
+      [24 * 60, HOUR + 4_000, 20],
+      [100 * 60, 5 * HOUR, 150],
+      [168 * 60, 5 * HOUR, 150],
+    ] as const) {
+      const everyMs = minutes * MINUTE
+      const { count, late, lagMs, own, offsite } = play(everyMs, pointMs, days)
+      t.strictSame(late, [], `${minutes} minutes`)
+      t.ok(Math.abs(count - (days * DAY) / everyMs) <= 2, `${count} copies`)
+      t.ok(lagMs <= everyMs + pointMs)
+      const isServed = (kept: Stored): boolean =>
+        offsite.some(({ at }) => Math.abs(at - kept.at) <= everyMs + pointMs)
+      t.strictSame(
+        own.filter(kept => !isServed(kept)),
+        [],
+      )
+    }
+  },
+)
 
-t.test('points that are not timed, and those that a message names, go in any case', async t => {
+t.test('backups that are not timed, and those that a message names, go in any case', async t => {
   const causes = ['timer', 'timer', 'deploy', 'timer', 'restore', 'user', 'timer'] as const
   const own = causes.map((cause, at) => point(at + 1, START + at * MINUTE, cause)).reverse()
   const scene = { everyMs: HOUR, now: START + 10 * MINUTE, pinned: ['2g0'] }
@@ -68,7 +71,7 @@ t.test('points that are not timed, and those that a message names, go in any cas
   t.strictSame(dueOffsite(own, [], { ...scene, everyMs: 0 }), own)
 })
 
-t.test('an interval waits for a point that was begun in it, but not for ever', async t => {
+t.test('an interval waits for a backup that was begun in it, but not for ever', async t => {
   const isOver = (minutes: number, begun?: number): boolean =>
     isIntervalOver(point(1, START + 44 * MINUTE), {
       everyMs: HOUR,
@@ -81,7 +84,7 @@ t.test('an interval waits for a point that was begun in it, but not for ever', a
   )
 })
 
-t.test('the first point after a pause does not wait for the end of its interval', async t => {
+t.test('the first backup after a pause does not wait for the end of its interval', async t => {
   const [old, fresh] = [point(1, START), point(2, START + 3 * DAY + HOUR)]
   t.strictSame(dueOffsite([fresh, old], [old], { everyMs: DAY, now: fresh.at }).includes(fresh), true)
 })

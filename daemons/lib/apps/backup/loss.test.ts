@@ -52,7 +52,7 @@ t.test('an app would lose what its furthest database lacks', async t => {
     '61 s of PostgreSQL, and 4 min of other data',
     "warn: PostgreSQL's log of shop is behind: it is away",
   ])
-  t.equal(said(behind(9 * MINUTE))[0], '4 min of PostgreSQL, and 4 min of other data', 'the point has more')
+  t.equal(said(behind(9 * MINUTE))[0], '4 min of PostgreSQL, and 4 min of other data', 'the backup has more')
   t.strictSame(said({ log: [db, { ...other, state: 'refused', why: 'it is a standby' }] }), [
     '4 min',
     'PostgreSQL in /srv/stats is not followed, because it is a standby',
@@ -61,12 +61,12 @@ t.test('an app would lose what its furthest database lacks', async t => {
     log: [{ ...db, state: 'waiting', since: NOW - ms, why: 'it has started again' }],
   })
   const note =
-    'PostgreSQL in shop_db/18/docker is followed from the next point on, because it has started again'
+    'PostgreSQL in shop_db/18/docker is followed from the next backup on, because it has started again'
   t.strictSame(said(waiting(MINUTE)), ['4 min', note])
   t.strictSame(said({ ...waiting(21 * MINUTE), problem: { why: 'no room' } }), [
     '4 min',
     note,
-    "warn: PostgreSQL's log of shop is behind: it waits for a point: no room",
+    "warn: PostgreSQL's log of shop is behind: it waits for a backup: no room",
   ])
 })
 
@@ -81,7 +81,7 @@ t.test("a home's word counts only while its log arrives, and is wanted", async t
   t.match(
     said({ log: [db] }, { kept: { silence: { ...silence, point: '6g2' } } })[0],
     /^4 min of PostgreSQL/,
-    'the log of an older point',
+    'the log of an older backup',
   )
   t.strictSame(said({ log: [db], home: { id: 'a' } }), ['4 min'], 'a former home')
   t.strictSame(said({ log: [db] }, { policy: { failoverMs: MINUTE, follows: false } }), ['4 min'])
@@ -91,7 +91,7 @@ t.test("a home's word counts only while its log arrives, and is wanted", async t
   t.strictSame(said({ last: undefined }), [undefined])
 })
 
-t.test('a stream asks for a point that it serves, of this revision, and before it is too long', async t => {
+t.test('a stream asks for a backup that it serves, of this revision, and before it is too long', async t => {
   const asks = (stream: object, points = {}, revision = 1) =>
     needsPoint({ generation: 2, after: 6, bytes: 0, ...stream }, { last, number: 7, ...points }, revision)
   t.strictSame(
@@ -104,7 +104,7 @@ t.test('a stream asks for a point that it serves, of this revision, and before i
   )
 })
 
-t.test('points for a database that restarts all the time become rare', async t => {
+t.test('backups for a database that restarts all the time become rare', async t => {
   let rest: Rest | undefined
   const minutes = [0, 0, 0, 0, 0, 0, 16].map(calm => {
     const now = (rest?.until ?? 0) + calm * MINUTE

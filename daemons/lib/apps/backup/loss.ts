@@ -59,7 +59,7 @@ export function lossOf(
     why:
       late.state === 'behind'
         ? late.why!
-        : `it waits for a point${record.problem ? `: ${record.problem.why}` : ''}`,
+        : `it waits for a backup${record.problem ? `: ${record.problem.why}` : ''}`,
   }
   if (databases.length === 0 || databases.some(({ state }) => state === 'refused' || state === 'waiting'))
     return { loss, problem, notes }
@@ -84,7 +84,7 @@ function noteOf({ place, state, why }: FollowedDatabase): string[] {
   const subject = `PostgreSQL in ${printable(placeText(place))}`
   if (state === 'refused') return [`${subject} is not followed, because ${why}`]
   return state === 'waiting'
-    ? [`${subject} is followed from the next point on${why ? `, because ${why}` : ''}`]
+    ? [`${subject} is followed from the next backup on${why ? `, because ${why}` : ''}`]
     : []
 }
 

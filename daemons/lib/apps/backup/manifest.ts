@@ -43,7 +43,7 @@ export function encodeManifest(manifest: AppManifest | ClusterManifest): string 
 /** `decodeManifest` trusts most of the content, which restic has authenticated. @throws UserError */
 export function decodeManifest<T extends AppManifest | ClusterManifest>(text: string): T {
   const { format, ...manifest } = JSON.parse(text)
-  if (format !== FORMAT) throw new UserError('the point was made by a newer release', 'update the machines')
+  if (format !== FORMAT) throw new UserError('the backup was made by a newer release', 'update the machines')
   if ('data' in manifest) parseManifest({ ...manifest, format: 1 })
   return manifest
 }

@@ -69,7 +69,7 @@ t.test('a plan says how long the services stop', async t => {
 })
 
 t.test(
-  'a restore of a point from before a guard keeps the guard, and names the port that passes by it',
+  'a restore of a backup from before a guard keeps the guard, and names the port that passes by it',
   async t => {
     const services = { db: { volumes: [volume('db', '/data')], ports: [{ published: '81', target: 81 }] } }
     const old = revisionOf(services, { choices: { routes: { 'http://a.orlop.org': 'db:80' } } })

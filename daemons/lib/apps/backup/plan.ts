@@ -56,12 +56,12 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
   const subject = isDataOnly ? `The data of ${name}` : name
   const number = `revision ${revision.number}${revision === wanted ? '' : `, which was ${wanted.number}`}`
   const lines = [
-    `${subject} will be restored to ${time} (point ${point.number}, ${number}), on ${home.name}.`,
+    `${subject} will be restored to ${time} (backup ${point.number}, ${number}), on ${home.name}.`,
   ]
   if (old !== undefined)
     lines.push(
       view.machines.has(old.id)
-        ? `${name} stops while its present data on ${old.name} is kept as a point of its own, which takes ${estimateOf(scene, 1)}.`
+        ? `${name} stops while its present data on ${old.name} is kept as a backup of its own, which takes ${estimateOf(scene, 1)}.`
         : `${old.name} is unreachable. What was written after ${time} stays on its disk.`,
     )
   const notes = revision.data
@@ -69,7 +69,7 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
     .filter(key => !manifest.data.some(other => isWithin(key, other)))
     .map(key => {
       const stays = old?.id === home.id && app!.head.made.includes(key)
-      return `${key} is not in the point, and ${stays || isAppPath(key) ? `stays as it is` : 'starts empty'}`
+      return `${key} is not in the backup, and ${stays || isAppPath(key) ? `stays as it is` : 'starts empty'}`
     })
   notes.push(...neighbourNotes(scene, revision, manifest.data), ...guardNotes(running, revision))
   if (!isDataOnly && wanted !== manifest.revision)

@@ -23,7 +23,7 @@ export function protectionLines({ kind, why, isAppendOnly }: Protection): string
     `${VERDICTS[kind]}: ${why}`,
     ...(isAppendOnly
       ? [
-          'note: the cluster removes no old points there, so that place grows until you prune it from elsewhere',
+          'note: the cluster removes no old backups there, so that place grows until you prune it from elsewhere',
         ]
       : []),
   ]

@@ -52,7 +52,7 @@ export type Verdict =
 /** `judge` decides a removal. In doubt it keeps. */
 export function judge(removal: Removal, { isRead, isCurrent }: RemovalScene): Verdict {
   if (!isCurrent) return { kind: 'wait', why: 'etcd does not answer' }
-  if (isRead) return { kind: 'wait', why: 'a restore, a move or an export may be reading the points' }
+  if (isRead) return { kind: 'wait', why: 'a restore, a move or an export may be reading the backups' }
   if (removal.kind === 'expired')
     return removal.hasClockJumped
       ? { kind: 'wait', why: 'the clock has jumped within the last day' }
@@ -80,15 +80,15 @@ function objectionTo(removal: Exclude<Removal, { kind: 'expired' | 'ordered' }>)
     case 'packs':
       if (removal.count > REPAIRED_PACKS_MAX) return `${removal.count} packs are damaged, too many to repair`
       // With nothing to heal from, the damaged pack is the nearest thing to the data.
-      return removal.hasSource ? undefined : 'no other place has these points, and the home is unreachable'
+      return removal.hasSource ? undefined : 'no other place has these backups, and the home is unreachable'
     case 'packs kept aside':
-      return removal.areAllSound ? undefined : 'some points are still damaged'
+      return removal.areAllSound ? undefined : 'some backups are still damaged'
     case 'handed over': {
       if (removal.isOnHome) return 'the other repository would not survive the disk of the data'
       if (removal.snapshots !== removal.offered.length)
-        return 'it has snapshots that are not points, or cannot be read'
+        return 'it has snapshots that are not backups of Orlop, or cannot be read'
       const names = lacking(removal)
-      if (names.length > 0) return `no other place has its points ${names.join(', ')}`
+      if (names.length > 0) return `no other place has its backups ${names.join(', ')}`
       // A copy stores nothing that its target seems to have, and that may be damaged.
       return removal.isVerified ? undefined : 'the other repository has not been read back'
     }

@@ -15,7 +15,7 @@ const point = (number, at, more = {}) => ({
 const numbers = points => points.map(({ number }) => number)
 const without = (points, gone) => points.filter(one => !gone.includes(one))
 
-t.test('a year of points, pruned daily, leaves a ladder', async t => {
+t.test('a year of backups, pruned daily, leaves a ladder', async t => {
   let points = []
   for (let number = 1; number <= 365 * 96; number++) {
     points.push(point(number, START + (number - 1) * 15 * MINUTE))
@@ -50,7 +50,7 @@ t.test('whatever the clocks say, the newest two stay, and so do the last five be
   t.pass('300 histories')
 })
 
-t.test('only the quarter-hourly points are expendable', async t => {
+t.test('only the quarter-hourly backups are expendable', async t => {
   const points = [0, 15, 30, 45, 60, 75, 90].map((minutes, at) => point(at + 1, START + minutes * MINUTE))
   t.strictSame(surplus(points, keep), [])
   t.strictSame(numbers(expendable(points, keep)), [1, 2, 3, 5])
@@ -61,7 +61,7 @@ const daily = (count, more = {}) =>
   Array.from({ length: count }, (_, at) => point(at + 1, START + at * DAY, more))
 const WEEK = { hours: 0, days: 7, weeks: 0, months: 0 }
 
-t.test('the last five points by hand stay, beside the five before deploys', async t => {
+t.test('the last five backups by hand stay, beside the five before deploys', async t => {
   const points = daily(16).map(one => ({
     ...one,
     cause: one.number > 14 ? 'timer' : one.number % 2 ? 'user' : 'deploy',
@@ -69,18 +69,18 @@ t.test('the last five points by hand stay, beside the five before deploys', asyn
   t.strictSame(numbers(surplus(points, { ...WEEK, days: 1 })), [1, 2, 3, 4])
 })
 
-t.test('a damaged point stays, and takes the place of no sound one', async t => {
+t.test('a damaged backup stays, and takes the place of no sound one', async t => {
   const points = daily(12).map(one => ({ ...one, isDamaged: one.number > 9 }))
   t.strictSame(numbers(surplus(points, WEEK)), [1, 2])
 })
 
-t.test("another generation's points push out none of the same days", async t => {
+t.test("another generation's backups push out none of the same days", async t => {
   const real = daily(7)
   const other = real.map(one => ({ ...one, generation: 2, at: one.at + HOUR }))
   t.strictSame(surplus([...real, ...other], WEEK), [])
 })
 
-t.test('wrong dates push out no true point', async t => {
+t.test('wrong dates push out no true backup', async t => {
   const [real, now] = [daily(7), START + 6 * DAY + HOUR]
   for (const wrong of [at => START + (400 + at) * DAY, at => START + at * DAY + MINUTE]) {
     const points = [...real, ...[0, 1, 2, 3, 4].map(at => point(8 + at, wrong(at)))]
@@ -88,12 +88,12 @@ t.test('wrong dates push out no true point', async t => {
   }
 })
 
-t.test('two snapshots of one point count once', async t => {
+t.test('two snapshots of one backup count once', async t => {
   const points = [...daily(3), point(3, START + 2 * DAY, { id: 'twin' })]
   t.strictSame(numbers(surplus(points, { ...WEEK, days: 1 })), [1])
 })
 
-t.test('an unfinished point goes, unless it may be about to be tagged', async t => {
+t.test('an unfinished backup goes, unless it may be about to be tagged', async t => {
   const points = [
     point(1, START, { isWhole: false }),
     point(2, START),
@@ -143,7 +143,7 @@ t.test(
   },
 )
 
-t.test('a point that a message names stays', async t => {
+t.test('a backup that a message names stays', async t => {
   t.strictSame(
     numbers(surplusOf(daily(6), { keep: { ...WEEK, days: 1 }, pinned: ['1', '3g0', undefined] })),
     [2, 4],

@@ -11,7 +11,7 @@ const record = (bytes: number, more = {}) => ({
 const shrink = (old, bytes: number, days = 0) => shrinkOf(old, { db: bytes }, days * 1440 * MINUTE, MINUTE)
 
 t.test('data that loses most of its size is noted, and small data only if it becomes empty', async t => {
-  t.equal(shrink(record(900 * MEGA), 40 * MEGA).why, 'db had 900 MB in point 4, and has 40 MB now')
+  t.equal(shrink(record(900 * MEGA), 40 * MEGA).why, 'db had 900 MB in backup 4, and has 40 MB now')
   t.equal(shrink(record(4096), 0).point, '4g0')
   for (const [before, after] of [
     [900 * MEGA, 500 * MEGA],

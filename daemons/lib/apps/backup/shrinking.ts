@@ -28,6 +28,6 @@ export function shrinkOf(
   const [key, bytes] = Object.entries(before).find(([key, was]) => hasLost(key, was)) ?? []
   if (key === undefined || bytes === undefined) return undefined
   const fate = sizes[key] === 0 ? 'is empty now' : `has ${sizeText(sizes[key]!)} now`
-  const why = `${key} had ${sizeText(bytes)} in point ${last.number}, and ${fate}`
+  const why = `${key} had ${sizeText(bytes)} in backup ${last.number}, and ${fate}`
   return { since: now, why, key, bytes, point: nameOf(last) }
 }

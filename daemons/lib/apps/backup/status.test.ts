@@ -35,7 +35,7 @@ t.test('backups that cease, or never begin, are a trouble after an hour', async 
   t.strictSame(troublesAt(59, records), [])
   t.strictSame(troublesAt(60, records), [
     'the backup of blog is overdue: core-01 lacks the extension backup',
-    'the backup of shop is overdue: no point has been made',
+    'the backup of shop is overdue: no backup has been made',
   ])
   t.strictSame(troublesAt(600, records, { settings: { all: { everyMs: 0 } } }), [])
   t.strictSame(troublesAt(600, records, { phase: 'removed' }), [])
@@ -71,7 +71,7 @@ t.test('one cause is one trouble, however many apps it concerns', async t => {
   ])
 })
 
-t.test('the next point waits for its interval, and for five times the last one', async t => {
+t.test('the next backup waits for its interval, and for five times the last one', async t => {
   const minutes = (more, now = 0) => dueIn(record(more), 15 * MINUTE, MINUTE, now * MINUTE) / MINUTE
   t.strictSame([minutes({}), minutes({ tookMs: 4 * MINUTE }), minutes({}, 20)], [15, 24, -5])
   t.strictSame(
@@ -145,10 +145,10 @@ t.test('off-site places', async t => {
   t.throws(() => checkKit({ ...kit, format: 2 }), /the kit has format 2/)
 })
 
-t.test('a point that is dated ahead hides no failure', async t => {
+t.test('a backup that is dated ahead hides no failure', async t => {
   const ahead = record({ last: point(1e6), failures: 9, problem: { since: 0, why: 'it fails' } })
   t.strictSame(troublesAt(61, { 'home.blog': record({ last: point(1e6) }), 'home.shop': ahead }), [
-    'the backup of blog is overdue: its last point is dated in the future. Check the clocks of the machines',
+    'the backup of blog is overdue: its last backup is dated in the future. Check the clocks of the machines',
     'the backup of shop is overdue: it fails',
   ])
   const records = { settings: { since: 1e6 * MINUTE, all: {}, apps: {} }, 'home.shop': record() }
@@ -161,12 +161,12 @@ t.test('a point that is dated ahead hides no failure', async t => {
   t.equal(apps[0].overdueAt, 60 * MINUTE, 'nor does a setting that is')
 })
 
-t.test('a point that takes long is named as the reason', async t => {
+t.test('a backup that takes long is named as the reason', async t => {
   t.strictSame(
     troublesAt(90, {
       'home.blog': record({ last: point(90) }),
       'home.shop': record({ begunAt: 15 * MINUTE }),
     }),
-    ['the backup of shop is overdue: a point was begun 75 minutes ago, and has not ended'],
+    ['the backup of shop is overdue: a backup was begun 75 minutes ago, and has not ended'],
   )
 })

@@ -12,7 +12,7 @@ import { uploadOf } from './upload.ts'
 export const CLUSTER_MINUTES = 60
 /** A place may be away for a day or two, and loses nothing by being pruned later. */
 const UNPRUNED_MINUTES_MAX = 3 * 24 * 60
-const CROWDED = 'new points go off-site only. Free some room there, or add a machine'
+const CROWDED = 'new backups go off-site only. Free some room there, or add a machine'
 const TAKEN =
   'another cluster has been recovered from this place, so this one writes there no more. Choose another by --to'
 
@@ -75,7 +75,7 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
   const dues = everyMs > 0 && duesOf(since, graceMs, record?.last, offsite, scene, intervalMs)
   const isUploading = everyMs > 0 && record !== undefined && writableOffsite(records) !== undefined
   const log = isLive ? lossOf({ policy, record, kept, homeId: home?.id }, scene) : undefined
-  const slow = `a point takes ${Math.ceil((record?.tookMs ?? 0) / 1000)} s, and the home then rests. Raise --every, or --skip data`
+  const slow = `a backup takes ${Math.ceil((record?.tookMs ?? 0) / 1000)} s, and the next one waits five times as long. Raise --every, or --skip data`
   return defined({
     name,
     home: home ?? record?.home,
@@ -105,7 +105,7 @@ function appRow(name: string, app: AppState | undefined, scene: Scene): BackupRo
       log: log?.problem,
     }),
     notes: phase.startsWith('remov')
-      ? [`it is undeployed, and its points stay until fleetctl backups ${name} --delete`]
+      ? [`it is undeployed, and its backups stay until fleetctl backups ${name} --delete`]
       : [...(record?.notes ?? []), ...(log?.notes ?? [])],
   })
 }

@@ -2,7 +2,7 @@ import { isAhead } from './schedule.ts'
 import type { BackupRow, BackupsBody, Problem } from './shapes.ts'
 
 const LONG_MINUTES = 10
-const AHEAD = 'its last point is dated in the future. Check the clocks of the machines'
+const AHEAD = 'its last backup is dated in the future. Check the clocks of the machines'
 
 export interface BackupTrouble {
   /** It stays the same while the trouble lasts. */
@@ -28,7 +28,7 @@ export function isOverdue(row: BackupRow, now: number): boolean {
 /** `makingText` says how long a point has been running, once that is worth a word. No deadline ends it. */
 export function makingText({ begunAt }: BackupRow, now: number): string | undefined {
   const minutes = Math.floor((now - (begunAt ?? now)) / 60_000)
-  return minutes >= LONG_MINUTES ? `a point was begun ${minutes} minutes ago, and has not ended` : undefined
+  return minutes >= LONG_MINUTES ? `a backup was begun ${minutes} minutes ago, and has not ended` : undefined
 }
 
 function isLate({ overdueAt, last }: BackupRow, now: number): boolean {
@@ -70,7 +70,7 @@ function own(row: BackupRow, now: number): BackupTrouble[] {
     problem === undefined ? [] : [{ key: `backup ${kind} ${name}`, level, what, ...problem, command }]
   const why =
     problems.point?.why ??
-    (isAhead(row.last?.at, now) ? AHEAD : (makingText(row, now) ?? 'no point has been made'))
+    (isAhead(row.last?.at, now) ? AHEAD : (makingText(row, now) ?? 'no backup has been made'))
   const late =
     isLate(row, now) && problems.room === undefined ? { since: Math.min(now, overdueAt!), why } : undefined
   const shrunk = problems.shrunk && {
@@ -91,7 +91,7 @@ function own(row: BackupRow, now: number): BackupTrouble[] {
     ...trouble('pace', 'warn', `${name} is backed up less often than it should be`, problems.pace),
     ...trouble('log', 'warn', `PostgreSQL's log of ${name} is behind`, problems.log),
     ...trouble('shrunk', 'warn', `the data of ${name} has lost most of its size`, shrunk),
-    ...trouble('prune', 'warn', `old points of ${name} are not being removed`, problems.prune),
+    ...trouble('prune', 'warn', `old backups of ${name} are not being removed`, problems.prune),
   ]
 }
 

@@ -81,14 +81,14 @@ function whyNotNow({ head, isStopped, now, minuteMs }: Scene): string | undefine
 
 function whyNoPoint({ head, lease, backup, isPointCurrent, silentMs, now }: Scene): string | undefined {
   const { everyMs = 0, on, last, overdueAt = 0, test, problems } = backup ?? {}
-  if (everyMs === 0) return 'its timed points are off'
+  if (everyMs === 0) return 'its timed backups are off'
   if (last === undefined || last.generation <= (head.transferredIn ?? -1))
-    return `${lease.home.name} has made no point yet`
+    return `${lease.home.name} has made no backup yet`
   if (on?.id !== lease.on?.id) return 'its backup machine is changing'
   // The restore would undo the last deploy, or start its new data empty.
-  if (!isPointCurrent) return `no point has been made of revision ${head.good} yet`
+  if (!isPointCurrent) return `no backup has been made of revision ${head.good} yet`
   // A dead home makes no points, so the wait itself makes none overdue.
-  if (now - silentMs >= overdueAt) return 'its newest point is overdue'
+  if (now - silentMs >= overdueAt) return 'its newest backup is overdue'
   if (problems?.damage !== undefined) return 'its backups were damaged'
   return test?.hasFailed ? 'its last restore test has failed' : undefined
 }

@@ -121,13 +121,13 @@ function prepareHome(scene: Scene, target: Revision, home: Home): Stage<{ head: 
   const { task } = timers
   if (task === undefined || task === 'running') {
     if (!view.machines.has(home.id)) return pending(waitOrFail(scene, `${home.name}, which has its data`))
-    const work = head.needsPoint ? 'images and a point of the data' : 'images and data'
+    const work = head.needsPoint ? 'images and a backup of the data' : 'images and data'
     return pending(waitOrFail(scene, `${work} on ${home.name}`, { task: { kind: 'prepare', home } }))
   }
   if ('error' in task) return pending(failing(app, view, { reason: task.error, machineId: home.id }))
   // A home that has lost the extension makes no point. A person is told so by the plan, and here nobody is.
   if (head.needsPoint && task.point === undefined && target.deployed?.isAutomatic)
-    return pending(failing(app, view, { reason: 'it made no point of the data', machineId: home.id }))
+    return pending(failing(app, view, { reason: 'it made no backup of the data', machineId: home.id }))
   const paths = target.data.flatMap(datum => (datum.kind === 'volume' ? [] : [datum.source]))
   const ready = {
     ...settled(head),

@@ -36,7 +36,7 @@ t.test(
     ]) {
       const scene = homeless()
       restore(scene, step)
-      scene.result = { error: 'the point is damaged' }
+      scene.result = { error: 'the backup is damaged' }
       t.equal(scene.settle(2_000), steps)
       t.equal(busyReason(scene.app), undefined)
       t.match(scene.app.head, {
@@ -44,7 +44,7 @@ t.test(
         good: 1,
         home: { id: 'm' },
         made: ['volume shop_db'],
-        failure: { reason: 'the point is damaged' },
+        failure: { reason: 'the backup is damaged' },
       })
       t.match(scene.view.units.get('shop.home.service').options.at(-1), { name: 'MachineID', value: 'm' })
       scene.view.machines.set('m', OLD)
@@ -75,7 +75,7 @@ t.test('a rollback without the home still replaces a serving instance before it 
 })
 
 t.test(
-  'a home that returns during a failover makes no point, after which its data could be deleted',
+  'a home that returns during a failover makes no backup, after which its data could be deleted',
   async t => {
     for (const [failover, step] of [
       [undefined, 'save'],

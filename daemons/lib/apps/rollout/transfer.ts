@@ -12,9 +12,9 @@ import { type AppState, type FleetView, unitsOf, versionOf } from './view.ts'
 
 const NEXT_STEP = { copy: 'unpack', unpack: 'save', save: 'swap' } as const
 const WORK = {
-  copy: 'a point of the data',
-  unpack: 'the point to be unpacked',
-  save: 'a last point of the data',
+  copy: 'a backup of the data',
+  unpack: 'the backup to be unpacked',
+  save: 'a last backup of the data',
   swap: 'the data to take its place',
 } as const
 

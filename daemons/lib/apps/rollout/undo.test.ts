@@ -3,7 +3,7 @@ import { DB, revision, Scene } from '../../../../test/lib/apps/scene.ts'
 import { headForDeploy } from './begin.ts'
 import { failing } from './failure.ts'
 
-t.test('after several failed deploys, the point before the first is named too', async t => {
+t.test('after several failed deploys, the backup before the first is named too', async t => {
   const scene = new Scene()
   scene.deploy(revision(1, { db: DB }), { home: { id: 'm', name: 'core' } })
   const begin = (number: number) => {

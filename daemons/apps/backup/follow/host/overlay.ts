@@ -33,11 +33,11 @@ export async function layLog(files: AppFiles, place: string, frames: AsyncIterab
   for await (const { from, end, log } of frames) {
     if (end <= cursor.at) continue
     // It would start without recovery, and write over the records.
-    if (control.state === 'stopped') throw new Unfit('the point has it shut down')
+    if (control.state === 'stopped') throw new Unfit('the database was shut down when the backup was made')
     if (from.at > cursor.at) throw new Unfit('the log has a gap')
     // A database that has started again may have written other records at the same positions.
     if (!isSame(scan(log.subarray(0, cursor.at - from.at), from, control).cursor, cursor))
-      throw new Unfit('the log is not that of the point')
+      throw new Unfit('the log does not belong to the backup')
     const rest = log.subarray(cursor.at - from.at)
     const scanned = scan(rest, cursor, control)
     if (scanned.cursor.at !== end) throw new Unfit('the log has an invalid record')

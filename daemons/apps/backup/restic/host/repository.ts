@@ -139,7 +139,7 @@ export class Repository {
     const arrived = new Set((await this.wholePoints())?.map(nameOf))
     const lost = points.find(point => point.isWhole && !arrived.has(nameOf(point)))
     if (lost !== undefined)
-      throw new UserError(`point ${lost.number} has not arrived at ${this.access.place}`)
+      throw new UserError(`backup ${lost.number} has not arrived at ${this.access.place}`)
   }
 
   /** Copies what can be copied, and returns the first failure. restic itself stops at a damaged point. */

@@ -65,7 +65,7 @@ export class Stage implements AsyncDisposable {
       ({ isWhole, tree, number }) => isWhole && tree === staged?.tree && number === staged?.number,
     )
     if (copy === undefined)
-      throw new UserError(`point ${staged?.number} has not arrived at ${this.#real.access.place}`)
+      throw new UserError(`backup ${staged?.number} has not arrived at ${this.#real.access.place}`)
     return copy.id
   }
 

@@ -108,7 +108,7 @@ const unfit = {
   'cannot be taken': [{ take: () => Promise.reject(new UserError('no')) }, ''],
 }
 for (const [name, [more, first]] of Object.entries(unfit))
-  t.test(`a snapshot that ${name} gives no whole point, and the app is paused`, async t => {
+  t.test(`a snapshot that ${name} gives no whole backup, and the app is paused`, async t => {
     t.equal((await point(t, { prepared: snapshot(more) })).steps, `${first}${PAUSED} tag`)
   })
 
@@ -171,7 +171,7 @@ const failures = {
   'a container starts in the pause': { starts: true },
 }
 for (const [name, options] of Object.entries(failures))
-  t.test(`no point is whole if ${name}`, async t => {
+  t.test(`no backup is whole if ${name}`, async t => {
     const { outcome, log } = await point(t, options)
     t.strictSame(
       [
