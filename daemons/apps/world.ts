@@ -87,7 +87,7 @@ export interface AutoUpdates {
   /** Hears of a plan's pull, which may show that a newer digest has the image that runs. It never rejects. */
   notePull(app: AppState | undefined, name: string, facts: ImageFacts): Promise<void>
   /** Reads what the leader has found out about these apps. @throws UserError */
-  look(
+  read(
     apps: readonly AppState[],
     view: FleetView,
   ): Promise<{ imagesOf(app: AppState): ImageBody[]; reportedAt: number | undefined }>

@@ -57,8 +57,8 @@ export async function lookAhead(words: readonly string[], client: Client): Promi
     const { template, instance } = splitName(name)
     return instance === '' ? [name] : [name, template]
   })
-  const look = await client.getBulk?.([...new Set(names)])
-  return look === undefined ? undefined : new View(client, look.units, look.states)
+  const bulk = await client.getBulk?.([...new Set(names)])
+  return bulk === undefined ? undefined : new View(client, bulk.units, bulk.states)
 }
 
 /**

@@ -58,8 +58,8 @@ export async function lookAtState(view: View, name: string, wanted: TargetState)
     return { kind: 'done', line: await view.line(name, wanted) }
   if (desiredState !== wanted && reason === undefined) return unwanted(name, wanted, desiredState)
   if (wanted === 'launched' && machineID !== undefined) {
-    const look = lookAtSystemd(name, view.states(name), { hash: view.hash(name), isLaunched: true })
-    if (look.kind === 'failed') return look
+    const check = lookAtSystemd(name, view.states(name), { hash: view.hash(name), isLaunched: true })
+    if (check.kind === 'failed') return check
   }
   // A unit that the engine cannot place carries a reason until it gets a machine.
   const news = reason === undefined ? '' : `Unit ${name} cannot be placed: ${reason}`
@@ -93,15 +93,15 @@ export async function lookAtGlobal(
     return wait(news, news)
   }
   const states = all.filter(({ machineID = '' }) => hosts.includes(machineID))
-  const look =
+  const check =
     wanted === 'launched'
       ? lookAtSystemd(name, states, { hash: view.hash(name), isLaunched: true, isGlobal: true, ...expected })
-      : lookAtStopped(name, states, expected)
-  if (look.kind === 'failed') return look
+      : checkStopped(name, states, expected)
+  if (check.kind === 'failed') return check
   const silent = hosts.find(id => !states.some(({ machineID }) => machineID === id))
   if (silent !== undefined)
     return wait(`Unit ${name} is not ${wanted}: machine ${shortId(silent)}... does not react`)
-  return look.kind === 'done' ? { kind: 'done', line: await view.line(name, wanted) } : look
+  return check.kind === 'done' ? { kind: 'done', line: await view.line(name, wanted) } : check
 }
 
 function unwanted(name: string, wanted: TargetState, desired: TargetState): Look {
@@ -130,8 +130,8 @@ function seeJournal(name: string, { machineID = '' }: UnitStateBody, isGlobal: b
   return `; see: fleetctl journal ${isGlobal ? `--machine=${shortId(machineID)} ` : ''}${name}`
 }
 
-/** `lookAtStopped` tells whether a global unit has been loaded, or stopped, where it is. */
-function lookAtStopped(name: string, states: readonly UnitStateBody[], expected: Expected): Look {
+/** `checkStopped` tells whether a global unit has been loaded, or stopped, where it is. */
+function checkStopped(name: string, states: readonly UnitStateBody[], expected: Expected): Look {
   const { waitedMs = 0, ranOn = new Set() } = expected
   const refused = states.find(({ systemdLoadState }) => systemdLoadState === 'error')
   if (refused !== undefined) return { kind: 'failed', reason: failureOf(name, refused, true) }
@@ -171,7 +171,7 @@ export function lookAtSystemd(name: string, states: readonly UnitStateBody[], ex
   if (open === undefined) return wait(`no machine reports unit ${name}`)
   if (isOld(open)) return wait(`Unit ${name} has not been updated on its machine`, refusalIn(name, open))
   if (isEarly(open)) return wait(`Unit ${name} has not been started on its machine`, refusalIn(name, open))
-  return isSure(open) ? lookAtOpen(name, open, isGlobal) : wait('')
+  return isSure(open) ? checkOpen(name, open, isGlobal) : wait('')
 }
 
 /** `refusalIn` returns the reason why a running unit has not taken up a change and runs as before. */
@@ -179,8 +179,8 @@ function refusalIn(name: string, { reason }: UnitStateBody): string {
   return reason === undefined ? '' : `Unit ${name}: ${reason}`
 }
 
-/** `lookAtOpen` explains why a state is not the wanted one. */
-function lookAtOpen(name: string, state: UnitStateBody, isGlobal: boolean): Look {
+/** `checkOpen` explains why a state is not the wanted one. */
+function checkOpen(name: string, state: UnitStateBody, isGlobal: boolean): Look {
   if (state.systemdLoadState !== 'loaded')
     return wait(`Unit ${name} cannot run: systemd says that it is ${state.systemdLoadState}`)
   if (state.systemdSubState === 'auto-restart')

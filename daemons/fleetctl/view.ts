@@ -4,7 +4,7 @@ import { hashUnit } from '#lib/fleet/unit/file.ts'
 import type { Client } from './client.ts'
 
 /** For more units than this, one full listing replaces the single requests. */
-const SINGLE_LOOKS_MAX = 64
+const SINGLE_READS_MAX = 64
 
 /** `View` is a snapshot of some units and the states that machines report for them. */
 export class View {
@@ -22,9 +22,9 @@ export class View {
 
   /** Fetches these units. For a few units, the cost depends on their number and not on the size of the cluster. */
   static async of(client: Client, names: readonly string[]): Promise<View> {
-    const look = await client.getBulk?.(names)
-    if (look !== undefined) return new View(client, look.units, look.states)
-    if (names.length > SINGLE_LOOKS_MAX) return new View(client, await client.units(), await client.states())
+    const bulk = await client.getBulk?.(names)
+    if (bulk !== undefined) return new View(client, bulk.units, bulk.states)
+    if (names.length > SINGLE_READS_MAX) return new View(client, await client.units(), await client.states())
     const units = await Promise.all(names.map(name => client.unit(name)))
     const states = await Promise.all(names.map(name => client.states(name)))
     return new View(

@@ -36,7 +36,7 @@ export interface Late {
 export async function waitAll(
   patience: Patience,
   names: readonly string[],
-  look: (view: View, name: string, waitedMs: number) => Look | Promise<Look>,
+  check: (view: View, name: string, waitedMs: number) => Look | Promise<Look>,
 ): Promise<Late[]> {
   const { io, client, attempts } = patience
   const late: Late[] = []
@@ -47,7 +47,7 @@ export async function waitAll(
     const view = await View.of(client, pending)
     const left: string[] = []
     for (const name of pending) {
-      const found = await look(view, name, waitedMs)
+      const found = await check(view, name, waitedMs)
       if (found.kind === 'done') {
         if (found.line !== '') io.out(`${found.line}\n`)
         continue
@@ -62,8 +62,8 @@ export async function waitAll(
     }
     pending = left
     // Poll a slow cluster less often.
-    const lookMs = io.now() - start - waitedMs
-    if (pending.length > 0) await io.sleep(Math.max(POLL_MS, lookMs * REST))
+    const pollMs = io.now() - start - waitedMs
+    if (pending.length > 0) await io.sleep(Math.max(POLL_MS, pollMs * REST))
   }
   return late
 }
@@ -87,11 +87,11 @@ export class OldFailures {
   }
 
   /** Keeps waiting on a failure that may be the old one, for as long as a machine may take to act. */
-  judge(view: View, name: string, look: Look, waitedMs: number): Look {
-    if (look.kind !== 'failed' || waitedMs >= STALE_MS) return look
+  judge(view: View, name: string, check: Look, waitedMs: number): Look {
+    if (check.kind !== 'failed' || waitedMs >= STALE_MS) return check
     const told = this.#told.get(name) ?? ''
-    if (told === '' || failuresIn(view, name) !== told) return look
-    return { kind: 'wait', news: '', stuck: look.reason }
+    if (told === '' || failuresIn(view, name) !== told) return check
+    return { kind: 'wait', news: '', stuck: check.reason }
   }
 }
 
@@ -121,10 +121,10 @@ export class Forgiving {
   }
 
   /** Keeps waiting on a failure that may be the old one. */
-  judge(view: View, name: string, look: Look): Look {
+  judge(view: View, name: string, check: Look): Look {
     const isOver = this.#io.now() >= this.#until || view.unit(name)?.currentState === 'launched'
-    if (look.kind !== 'failed') this.#names.delete(name)
-    if (look.kind !== 'failed' || isOver || !this.#names.has(name)) return look
-    return { kind: 'wait', news: '', stuck: look.reason }
+    if (check.kind !== 'failed') this.#names.delete(name)
+    if (check.kind !== 'failed' || isOver || !this.#names.has(name)) return check
+    return { kind: 'wait', news: '', stuck: check.reason }
   }
 }

@@ -38,7 +38,7 @@ t.test(
       world.isOlder = isOlder
       await world.deploy({ db: { ...DATA, ...MARKED } })
       world.isOlder = false
-      world.lead({ lookMs: 30 * MINUTE })
+      world.lead({ pollMs: 30 * MINUTE })
       await move(world, 'db:1', postgres(18, 0))
       await world.pass(3 * DAY)
       t.equal(
@@ -68,7 +68,7 @@ t.test('what else is held, and for which services', async t => {
       await world.deploy(services, { app, top: app === 'nfs' ? { volumes: { nfs: NFS } } : {} })
     world.hasBackups = hasBackups
     world.publish('x:1', build)
-    world.lead({ lookMs: HOUR })
+    world.lead({ pollMs: HOUR })
     await world.pass(DAY + 6 * HOUR)
     return (await world.listing()).apps.map(({ name, images: [{ newer }] }) => {
       const { head } = world.updates.find(({ app }) => app === name) ?? {}
@@ -94,7 +94,7 @@ t.test('what else is held, and for which services', async t => {
 
 t.test('a new image for another architecture restarts nothing, and is pulled once', async t => {
   const world = await openWorld(t, { web: MARKED })
-  world.lead({ lookMs: HOUR })
+  world.lead({ pollMs: HOUR })
   await move(world, 'web:1', { version: 'first', others: 'arm64' })
   await world.pass(2 * DAY)
   t.strictSame([world.updates, world.pulls], [[], ['web:1']])
@@ -105,7 +105,7 @@ t.test(
   'a broken image is tried once, also under another digest, and its successor has its full wait',
   async t => {
     const world = await openWorld(t, { web: MARKED })
-    world.lead({ lookMs: 30 * MINUTE })
+    world.lead({ pollMs: 30 * MINUTE })
     await move(world, 'web:1', { version: 'broken', isBroken: true })
     world.etcd.delete('/_orlop/images')
     await world.deploy({ web: MARKED, other: {} })
@@ -143,7 +143,7 @@ t.test('an image that a person has rolled back stays away, whoever had installed
   }
   for (const [name, install] of Object.entries(installers)) {
     const world = await openWorld(t, { web: name.includes('mark') ? {} : MARKED })
-    world.lead({ lookMs: HOUR })
+    world.lead({ pollMs: HOUR })
     world.publish('web:1', { version: 'second' })
     await install(world)
     t.equal(world.runs('web'), 'second')
@@ -159,7 +159,7 @@ t.test(
   'an app follows a tag that its publisher takes back, and no answer from before its own pull',
   async t => {
     const world = await openWorld(t, { web: MARKED })
-    world.lead({ lookMs: 30 * MINUTE })
+    world.lead({ pollMs: 30 * MINUTE })
     await move(world, 'web:1', { version: 'second' })
     await move(world, 'web:1', { version: 'first' })
     t.strictSame([world.updates.length, world.runs('web')], [2, 'first'])
@@ -172,7 +172,7 @@ t.test(
 t.test("a person's last revision is kept through any number of updates, and no longer", async t => {
   const world = await openWorld(t, { web: waiting('0') })
   const kept = () => [...world.apps.get('shop').revisions.keys()]
-  world.lead({ lookMs: HOUR })
+  world.lead({ pollMs: HOUR })
   for (const version of '23456789') await move(world, 'web:1', { version })
   t.strictSame(kept(), [1, 5, 6, 7, 8, 9])
   world.publish('web:1', { isBroken: true })
@@ -215,7 +215,7 @@ t.test('an update goes no further without its backup, and its failure names the 
 t.test("a person's redeploy restarts nothing for another architecture, and ends the notice", async t => {
   const world = await openWorld(t, { web: {} })
   world.publish('web:1', { version: 'first', others: 'arm64' })
-  world.lead({ lookMs: 6 * HOUR })
+  world.lead({ pollMs: 6 * HOUR })
   await world.pass(8 * DAY)
   t.match(await world.said(), 'newer image')
   await world.redeploy({ web: '1' })
@@ -234,7 +234,7 @@ t.test('images of one publisher and tag are held together, and a mismatch is a t
     })
     world.publish(ML, ml)
     world.publish(SERVER, server)
-    world.lead({ lookMs: HOUR })
+    world.lead({ pollMs: HOUR })
     await move(world, 'web:1', { version: 'second' })
     const troubles = imageTroubles(await world.listing(), world.now).map(({ what }) => what)
     return [...['ml', 'server', 'web'].map(name => world.runs(name)), ...troubles]
@@ -258,7 +258,7 @@ t.test('images that share only a registry or its library do not hold each other'
     world.publish(db, postgres(17, 1))
     await world.deploy({ db: { ...MARKED, ...DATA, image: db }, web: { ...MARKED, image: web } })
     world.publish(db, postgres(18, 0))
-    world.lead({ lookMs: HOUR })
+    world.lead({ pollMs: HOUR })
     await move(world, web, { version: 'second' })
     t.strictSame([world.runs('db'), world.runs('web')], ['17.1', 'second'], prefix)
   }

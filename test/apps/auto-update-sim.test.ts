@@ -27,7 +27,7 @@ t.test('100 marked images cost 100 requests a day, five an hour, whoever leads',
     { app: 'blog' },
   )
   for (let hours = 0; hours < 72; hours += 1.5) {
-    const stop = world.lead({ lookMs: 5 * MINUTE })
+    const stop = world.lead({ pollMs: 5 * MINUTE })
     await world.pass(1.5 * HOUR + 1_000)
     stop()
   }
@@ -58,7 +58,7 @@ t.test('100 marked images cost 100 requests a day, five an hour, whoever leads',
 t.test('100 images without a mark cost 100 requests a week, and one message', async t => {
   const world = await openWorld(t, many(100, 0))
   for (let at = 0; at < 100; at += 2) world.publish(`s${at}:1`, { version: 'second' })
-  world.lead({ lookMs: 31 * MINUTE })
+  world.lead({ pollMs: 31 * MINUTE })
   let [state, told] = [NO_STATE, []]
   while (world.elapsed < 20 * DAY) {
     await world.pass(4 * HOUR)
@@ -234,7 +234,7 @@ t.test('apps take turns in a weekly window of 30 minutes, also under two leaders
   for (const app of 'abcde') world.publish(`${app}:1`, { version: 'second' })
   world.isWindowOpen = ms => (ms + 5 * DAY) % (7 * DAY) < 30 * MINUTE
   world.rolloutMs = 10 * MINUTE
-  for (const lookMs of [6 * MINUTE, 6 * MINUTE]) world.lead({ lookMs })
+  for (const pollMs of [6 * MINUTE, 6 * MINUTE]) world.lead({ pollMs })
   await world.pass(9 * DAY + HOUR)
   t.strictSame(
     world.updates.map(({ app, at }) => `${app} ${Math.floor(at / DAY)}`),
@@ -252,10 +252,10 @@ t.test('a leader that has slept through the turn of its successor begins no seco
   for (const app of 'ab') await world.deploy({ web: { ...waiting('0'), image: `${app}:1` } }, { app })
   for (const app of 'ab') world.publish(`${app}:1`, { version: 'second' })
   const held = Promise.withResolvers<void>()
-  world.lead({ lookMs: MINUTE, step: name => (name === 'before head' ? held.promise : Promise.resolve()) })
+  world.lead({ pollMs: MINUTE, step: name => (name === 'before head' ? held.promise : Promise.resolve()) })
   await world.pass(MINUTE + 1_000)
   world.trouble = name => (name === 'a:1' ? 'no such host' : undefined)
-  world.lead({ lookMs: 10_000 })
+  world.lead({ pollMs: 10_000 })
   await world.pass(MINUTE)
   held.resolve()
   await world.pass(HOUR)
@@ -279,7 +279,7 @@ t.test('a leader that dies at any step costs no second request, and no second up
     })
     await world.pass(15 * MINUTE)
     stop()
-    world.lead({ lookMs: HOUR })
+    world.lead({ pollMs: HOUR })
     await world.pass(23 * HOUR)
     t.ok(world.asks.length <= 1, `one request on the day of a death ${steps.at(-1)}`)
     await world.pass(3 * HOUR)
@@ -302,7 +302,7 @@ t.test(
       const world = await openWorld(t, { web: waiting('0') })
       world.publish('web:1', { version: 'second' })
       world.trouble = (_, kind) => (kind === 'pull' ? words : undefined)
-      world.lead({ lookMs: 4 * MINUTE })
+      world.lead({ pollMs: 4 * MINUTE })
       await world.pass(12 * HOUR)
       t.equal(world.pulls.length, count)
       t.match(
@@ -343,7 +343,7 @@ t.test('neither a clock that was a year ahead nor a damaged key ends the updates
 t.test('a deleted tag is not pulled again, and its next image has a full wait', async t => {
   const world = await openWorld(t, { web: waiting('12h') })
   world.publish('web:1', { version: 'second' })
-  world.lead({ lookMs: 30 * MINUTE })
+  world.lead({ pollMs: 30 * MINUTE })
   await world.pass(HOUR)
   world.trouble = () => 'manifest unknown: manifest unknown'
   await world.pass(10 * DAY - 2 * HOUR)
@@ -362,7 +362,7 @@ t.test('a deleted tag is not pulled again, and its next image has a full wait', 
 
 t.test('a cooldown of over seven days is also the longest wait for a tag that keeps moving', async t => {
   const world = await openWorld(t, { web: waiting('14d') })
-  world.lead({ lookMs: HOUR })
+  world.lead({ pollMs: HOUR })
   for (let build = 1; world.elapsed < 16 * DAY; build++) {
     world.publish('web:1', { version: `${build}` })
     await world.pass(DAY)
@@ -377,7 +377,7 @@ t.test('a service that is down is told of its newer image, with the command', as
   const world = await openWorld(t, { web: MARKED })
   world.publish('web:1', { version: 'mended' })
   world.unhealthy.add('web')
-  world.lead({ lookMs: HOUR })
+  world.lead({ pollMs: HOUR })
   await world.pass(2 * HOUR)
   t.match(imageTroubles(await world.listing(), world.now), [
     { what: 'shop: web is not healthy, and has a newer image', command: 'fleetctl redeploy shop web=1' },

@@ -99,7 +99,7 @@ t.test('an append-only place is found within a day, and is then left to its owne
   const story = await begin(t)
   const { world, cluster } = story
   const surplus = await addSurplus(story)
-  await cluster.look('protection')
+  await cluster.runTasks('protection')
   world.protection = { kind: 'protected', why: 'it is simulated', isAppendOnly: true }
   await live(cluster, HOUR, 'protection')
   t.equal((await cluster.ask('')).protection.kind, 'deletable')

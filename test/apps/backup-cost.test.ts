@@ -89,7 +89,7 @@ t.test(
     t.strictSame(timesIn(world.offsite), ['00:02', '05:47', '11:47'])
     const { upload } = await rowOf(story)
     await cluster.ask('/offsite', { offsite: { ...OFFSITE, url: `${OFFSITE.url}2` } })
-    await cluster.look('keeper')
+    await cluster.runTasks('keeper')
     t.strictSame(timesIn(world.offsiteAt(`${OFFSITE.url}2`).get('shop')), ['05:47', '11:47', '14:02'])
     t.strictSame((await rowOf(story)).upload, upload, 'filling it is no upload of each month')
   },

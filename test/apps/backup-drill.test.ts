@@ -84,7 +84,7 @@ t.test('without newer backups it keeps its data, unless an older release has beg
     const { data } = drill.home
     if (isOlder) delete drill.records.get('settings').recovery.read
     t.strictSame([await drill.recover(false), drill.home.data], [undefined, isOlder ? newest : data])
-    await drill.look('keeper')
+    await drill.runTasks('keeper')
     t.strictSame(drilledOffsite(world), [])
   }
 })

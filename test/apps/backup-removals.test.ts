@@ -69,7 +69,7 @@ t.test('each place is healed from the other, whichever step fails', async t => {
     }
     const steps = await failEachStep(
       prepare,
-      ({ cluster }) => cluster.look('tester'),
+      ({ cluster }) => cluster.runTasks('tester'),
       async (story, step) => {
         if (step !== undefined) await checkNow(story)
         const store = storeOf(story)
@@ -128,7 +128,7 @@ t.test('a damaged backup does not keep newer ones from going off-site', async t 
   await cluster.ask('/policy', { every: '' })
   for (let count = 0; count < 3; count++) await live(cluster, 15 * MINUTE, 'maker')
   own(story).damage(world.made[4].files[ROWS])
-  await cluster.look('keeper')
+  await cluster.runTasks('keeper')
   t.strictSame(namesIn(world.offsite), [...THREE, '4g0', '6g0'])
   t.match(await cluster.ask(''), {
     apps: [{ offsite: { number: 6 }, problems: { offsite: { why: /ciphertext/ } } }],
@@ -170,7 +170,7 @@ t.test('pruning waits for whatever may make it wrong', async t => {
     const has = () => [own(story), story.world.offsite].map(store => namesIn(store).includes(surplus))
     await pass(DAY)
     const lift = await raise(story)
-    await story.cluster.look('keeper')
+    await story.cluster.runTasks('keeper')
     t.strictSame(has(), [true, true], name)
     await lift?.()
     await live(story.cluster, DAY, 'keeper')
@@ -232,7 +232,7 @@ const changeKeeper = async (options = {}) => {
   const [, former, next] = story.cluster.machines
   await story.cluster.ask('/policy', { on: 'core-03' })
   await story.cluster.ask('/apps/shop/point', {})
-  await former.look('keeper')
+  await former.runTasks('keeper')
   await pass(10 * MINUTE)
   return { ...story, former, next }
 }
@@ -240,14 +240,14 @@ const changeKeeper = async (options = {}) => {
 t.test('a former backup machine deletes its repository only after each step has succeeded', async t => {
   const steps = await failEachStep(
     changeKeeper,
-    ({ former }) => former.look('keeper'),
+    ({ former }) => former.runTasks('keeper'),
     async ({ world, former, next }, step) => {
       // A copy that fails is tried again, point by point.
       const isMended =
         step === undefined || (namesIn(next.stores.get('shop')).length === 4 && /^[67]:/.test(step))
       t.strictSame([world.violations, former.stores.has('shop')], [[], !isMended], step)
       await pass(HOUR)
-      await former.look('keeper')
+      await former.runTasks('keeper')
       t.strictSame([former.stores.has('shop'), namesIn(next.stores.get('shop'))], [false, [...THREE, '4g0']])
     },
   )
@@ -288,7 +288,7 @@ t.test('a former backup machine keeps its repository on any doubt', async t => {
   for (const [name, raise] of Object.entries(doubts)) {
     const story = await changeKeeper()
     await raise(story)
-    await story.former.look('keeper')
+    await story.former.runTasks('keeper')
     t.ok(story.former.stores.has('shop'), name)
   }
 })
@@ -330,7 +330,7 @@ t.test('a place that fails with status 0 is not believed', async t => {
   const story = await begin(t)
   const { world, cluster } = story
   await addSurplus(story)
-  await cluster.look('keeper')
+  await cluster.runTasks('keeper')
   world.offsite.fault = 'mute'
   t.match(
     (await cluster.ask('/apps/shop/point', {})).problems.offsite.why,
@@ -357,13 +357,13 @@ t.test('an emptied volume is a trouble, and the backup before it stays', async t
   const { cluster } = story
   await cluster.ask('/policy', { every: '', keep: '1h' })
   cluster.home.data = {}
-  for (let hours = 0; hours < 6; hours++) await pass(11 * HOUR).then(() => cluster.look())
+  for (let hours = 0; hours < 6; hours++) await pass(11 * HOUR).then(() => cluster.runTasks())
   t.match(await cluster.troubles(), {
     'backup shrunk shop':
       'volume shop_db had 8.2 kB in backup 3, and is empty now. If that is a mistake: fleetctl restore shop 3g0',
   })
   t.equal(await cluster.transfer('restore', { point: '3g0' }), undefined)
-  await cluster.look()
+  await cluster.runTasks()
   t.strictSame([await cluster.troubles(), Object.keys(cluster.home.data)], [{}, [PICTURE, ROWS]])
 })
 
@@ -377,12 +377,12 @@ t.test('missing data and a former home make no backup', async t => {
   await cluster.ask('/policy', { every: '' })
   const stale = cluster.store.apps()
   await cluster.transfer('move', { home: 'core-03' })
-  await cluster.look('maker')
+  await cluster.runTasks('maker')
   const count = world.made.length
   Object.assign(former, { data })
   cluster.store.apps = () => stale
   await pass(HOUR)
-  await former.look('maker')
+  await former.runTasks('maker')
   t.equal(world.made.length, count)
 })
 
@@ -428,13 +428,13 @@ t.test("the cluster's keys are checked and pruned by the same rules, and yield t
   await cluster.ask('/policy', { every: 'off', keep: '1d' })
   const stores = () =>
     [holder.stores, second.stores, world.offsiteAt(KIT.offsite.url)].map(one => one.get('_cluster'))
-  const look = (ms: number) => pass(ms).then(() => holder.look('cluster'))
-  for (let days = 0; days < 4; days++) await look(DAY)
+  const wait = (ms: number) => pass(ms).then(() => holder.runTasks('cluster'))
+  for (let days = 0; days < 4; days++) await wait(DAY)
   t.strictSame(stores().map(namesIn), Array(3).fill(['3g0', '4g0']))
   const [, , offsite] = stores()
   offsite.listed().at(-1).tags.push('generation=1')
   const before = [...offsite.snapshots.keys()]
-  await look(DAY)
+  await wait(DAY)
   t.strictSame([...offsite.snapshots.keys()], before)
   await cluster.ask('/apps/shop/point', {})
   t.strictSame(namesIn(world.offsite), THREE)

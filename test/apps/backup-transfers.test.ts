@@ -122,7 +122,7 @@ t.test('a plan changes nothing, and is not carried out if it is old or has a ref
   cluster.home.refusals = []
   await cluster.ask('/apps/shop/restore', fresh)
   cluster.home.refusals = ['core-01 has no room']
-  t.match(await cluster.lead(), 'core-01 has no room', 'the machine looks again')
+  t.match(await cluster.lead(), 'core-01 has no room', 'the machine checks again')
 })
 
 t.test('with the home dead and the near copy damaged, one restore takes the sound one', async t => {
@@ -142,7 +142,7 @@ t.test('with the home dead and the near copy damaged, one restore takes the soun
       [undefined, world.made[2].files],
       name,
     )
-    await cluster.look('tester')
+    await cluster.runTasks('tester')
     t.match((await cluster.troubles())['backup damage shop'], /healed/, 'and a check follows at once')
   }
 })
@@ -181,7 +181,7 @@ t.test('a backup that is damaged everywhere names its files, and is restored onl
 
   // The point of the data that was replaced shares the damaged file.
   await cluster.ask('/policy', { every: '' })
-  await live(cluster, MINUTE, 'maker', 'verify', 'tend')
+  await live(cluster, MINUTE, 'maker', 'verify', 'cleanUp')
   t.strictSame(
     [cluster.home.old.map(({ files }) => files), world.violations],
     [[data], []],
@@ -214,7 +214,7 @@ t.test('the backup of a later restore does not vouch for the old data of an earl
   for (const point of ['1', '2']) await cluster.transfer('restore', { point })
   own(story).damage(data[ROWS])
   await cluster.ask('/policy', { every: '' })
-  await live(cluster, MINUTE, 'maker', 'verify', 'tend')
+  await live(cluster, MINUTE, 'maker', 'verify', 'cleanUp')
   t.strictSame([cluster.home.old.map(({ files }) => files), world.violations], [[data], []])
 })
 

@@ -246,8 +246,8 @@ export async function beginRollout(
   request: Pick<DeployBody, 'by' | 'skipsBackup'>,
   planning: Planning,
 ): Promise<AppState> {
-  const isGuarded = !request.skipsBackup && touchesData(app, revision, head)
-  if (isGuarded && planning.backups?.isOn(revision.app)) head.needsPoint = true
+  const wantsBackup = !request.skipsBackup && touchesData(app, revision, head)
+  if (wantsBackup && planning.backups?.isOn(revision.app)) head.needsPoint = true
   const by = printable(String(request.by ?? '').slice(0, BY_CHARACTERS_MAX))
   const deployed = planning.now && { at: planning.now(), by }
   return await planning.store.write(revision.app, app, head, {

@@ -32,7 +32,7 @@ import { type Fleet, SiteAway } from '../world.ts'
 import type { CheckStore } from './store.ts'
 
 /** Slow registries then give the updates a turn. */
-const ASKS_PER_LOOK_MAX = 5
+const ASKS_PER_POLL_MAX = 5
 
 export interface UpdaterOptions {
   store: Pick<AppStore, 'apps' | 'read' | 'write'>
@@ -50,7 +50,7 @@ export interface UpdaterOptions {
   isTrial(): boolean | undefined
   clock: Clock
   /** The time between two looks. */
-  lookMs: number
+  pollMs: number
   /** The wall clock, which may be set. */
   now(): number
   log(line: string): void
@@ -65,11 +65,11 @@ export class Updater {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, lookMs, log } = this.#options
+    const { clock, pollMs, log } = this.#options
     let trouble = ''
-    for (await clock.sleep(lookMs, signal); !signal.aborted; await clock.sleep(lookMs, signal))
+    for (await clock.sleep(pollMs, signal); !signal.aborted; await clock.sleep(pollMs, signal))
       try {
-        await this.#look()
+        await this.#reconcile()
         trouble = ''
       } catch (error) {
         // A person was faster, and the next look sees what they did.
@@ -80,7 +80,7 @@ export class Updater {
       }
   }
 
-  async #look(): Promise<void> {
+  async #reconcile(): Promise<void> {
     if (this.#uses().length === 0) return
     const { checks: store, now } = this.#options
     const checks = await this.#askAll()
@@ -107,7 +107,7 @@ export class Updater {
       const known = await checks.change(old => {
         const uses = this.#uses()
         const tidy = uses.length === 0 ? old : withoutUnused(old, uses, now())
-        asked = asks < ASKS_PER_LOOK_MAX ? nextAsk(tidy, uses, now()) : undefined
+        asked = asks < ASKS_PER_POLL_MAX ? nextAsk(tidy, uses, now()) : undefined
         return asked === undefined ? this.#withReport(tidy) : withAsk(tidy, asked, now())
       })
       if (asked === undefined) return known

@@ -21,10 +21,10 @@ export function dnsOf(
   view: Pick<FleetView, 'machines'>,
   { now, minuteMs }: { now: number; minuteMs: number },
 ): DnsBody {
-  const looked = new Set(namesOf(state, wanted))
+  const covered = new Set(namesOf(state, wanted))
   const describe = (name: string): NameBody => {
     const entry = state.names[name]
-    const unread = looked.has(name) ? [] : [`the cluster follows no more than ${NAMES_MAX} names`]
+    const unread = covered.has(name) ? [] : [`the cluster follows no more than ${NAMES_MAX} names`]
     if (entry === undefined) return { name, kind: 'unknown', addresses: [], notes: unread }
     const { taken, isProxied, isRouted, unroutedAt, ...rest } = entry
     return {
@@ -46,7 +46,7 @@ export function dnsOf(
   const failure = failureOf(state, now, minuteMs)
   return {
     provider: settings.account.provider,
-    names: [...looked.union(wanted)].sort().map(describe),
+    names: [...covered.union(wanted)].sort().map(describe),
     machines: machines.sort((a, b) => ((a.name ?? a.id) < (b.name ?? b.id) ? -1 : 1)),
     ...(failure && { failure }),
   }

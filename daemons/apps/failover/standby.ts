@@ -12,11 +12,11 @@ import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Shared } from './ports.ts'
 
-const LOOKS_PER_MINUTE = 12
+const POLLS_PER_MINUTE = 12
 /** A longer time between two answers of etcd is a break. */
 const GAP_MINUTES_MAX = 0.75
 /** For how long a trial of the restore counts: usually, after a fault, and while the home is silent. */
-const TRIAL_MINUTES = { sound: 30, faulty: 2, silent: 2 }
+const PREFLIGHT_MINUTES = { sound: 30, faulty: 2, silent: 2 }
 /** From this silence on the restore is tried afresh, so that an alert has its reason before the wait ends. */
 const SILENT_MINUTES = 1
 /** `Readiness` has a TTL, so that a machine whose appd is dead does not seem ready. */
@@ -26,10 +26,10 @@ const REPORT_MINUTES = 1
 export type Refusals = Readonly<Record<string, number>>
 
 /**
- * `Trial` says whether this machine could restore the app now. `begin` plans again, calls `commit`, and then writes the
+ * `Preflight` says whether this machine could restore the app now. `begin` plans again, calls `commit`, and then writes the
  * head, unless that has changed since the trial.
  */
-export type Trial =
+export type Preflight =
   { kind: 'able'; begin(commit: () => Promise<void>): Promise<void> } | { kind: 'unable'; why: string }
 
 export interface StandbyOptions extends Shared {
@@ -45,7 +45,7 @@ export interface StandbyOptions extends Shared {
     app: AppState,
     isLate: boolean,
   ): Promise<Omit<Scene, 'head' | 'lease' | 'silentMs' | 'quorumMs' | 'minuteMs'>>
-  trial(app: AppState, lease: HomeLease): Promise<Trial>
+  preflight(app: AppState, lease: HomeLease): Promise<Preflight>
   report(readiness: Readiness): Promise<void>
 }
 
@@ -59,7 +59,7 @@ export class Standby {
   #seen = { index: -1, at: 0 }
   /** The first and the last answer of etcd since its last break. */
   #quorum = { since: 0, at: Number.NEGATIVE_INFINITY }
-  #tried: { trial: Trial; index: number; at: number } | undefined
+  #tried: { preflight: Preflight; index: number; at: number } | undefined
   #isTrying = false
   #reported = { text: '', at: Number.NEGATIVE_INFINITY }
 
@@ -80,14 +80,14 @@ export class Standby {
   /** @param isWatching tells whether the lease needs this machine's attention now */
   async run(isWatching: () => boolean, signal: AbortSignal): Promise<void> {
     const { clock, minuteMs, log, reasonOf } = this.#options
-    for (let told = ''; !signal.aborted; await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)) {
-      const trouble = isWatching() ? await this.#look().then(() => '', reasonOf) : ''
+    for (let told = ''; !signal.aborted; await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)) {
+      const trouble = isWatching() ? await this.#reconcile().then(() => '', reasonOf) : ''
       if (trouble !== '' && trouble !== told && !signal.aborted) log(`no failover: ${trouble}`)
       told = trouble
     }
   }
 
-  async #look(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { machine, clock, minuteMs, readApp, readLease, facts } = this.#options
     // The head is read before the lease is revoked. A home that takes its lease back writes the head again first.
     const app = await readApp()
@@ -106,11 +106,12 @@ export class Standby {
       judge({ ...known, head: app.head, lease, silentMs: this.#silentMs(), quorumMs, minuteMs })
     const first = verdict()
     if (first.kind === 'refuse') return await this.#report(lease, first.why)
-    const trial = this.#trialOf(app, lease)
-    if (trial?.kind === 'unable') return await this.#report(lease, trial.why)
-    if (trial !== undefined || this.#tried?.trial.kind === 'able') await this.#report(lease, undefined)
-    if (first.kind === 'take' && trial !== undefined)
-      await this.#takeOver(trial, before, lease, () => verdict().kind === 'take')
+    const preflight = this.#preflightOf(app, lease)
+    if (preflight?.kind === 'unable') return await this.#report(lease, preflight.why)
+    if (preflight !== undefined || this.#tried?.preflight.kind === 'able')
+      await this.#report(lease, undefined)
+    if (first.kind === 'take' && preflight !== undefined)
+      await this.#takeOver(preflight, before, lease, () => verdict().kind === 'take')
   }
 
   /** A time counts from the answer, since the home may have asked at any moment before that. */
@@ -143,27 +144,28 @@ export class Standby {
     return true
   }
 
-  /** `#trialOf` returns the last trial if it is of this head. A new one runs beside the looks, since it may pull images. */
-  #trialOf(app: AppState, lease: HomeLease): Trial | undefined {
-    const { clock, minuteMs, trial, reasonOf } = this.#options
+  /** `#preflightOf` returns the last trial if it is of this head. A new one runs beside the looks, since it may pull images. */
+  #preflightOf(app: AppState, lease: HomeLease): Preflight | undefined {
+    const { clock, minuteMs, preflight, reasonOf } = this.#options
     const tried = this.#tried?.index === app.index ? this.#tried : undefined
     const isSilent = this.#silentMs() > SILENT_MINUTES * minuteMs
-    const minutes = TRIAL_MINUTES[tried?.trial.kind === 'unable' ? 'faulty' : isSilent ? 'silent' : 'sound']
+    const minutes =
+      PREFLIGHT_MINUTES[tried?.preflight.kind === 'unable' ? 'faulty' : isSilent ? 'silent' : 'sound']
     const isFresh = tried !== undefined && clock.now() - tried.at < minutes * minuteMs
     if (!isFresh && !this.#isTrying) {
       this.#isTrying = true
-      void trial(app, lease)
-        .catch((error): Trial => ({ kind: 'unable', why: reasonOf(error) }))
+      void preflight(app, lease)
+        .catch((error): Preflight => ({ kind: 'unable', why: reasonOf(error) }))
         .then(result => {
-          this.#tried = { trial: result, index: app.index, at: clock.now() }
+          this.#tried = { preflight: result, index: app.index, at: clock.now() }
           this.#isTrying = false
         })
     }
-    return tried?.trial
+    return tried?.preflight
   }
 
   async #takeOver(
-    trial: Trial & { kind: 'able' },
+    preflight: Preflight & { kind: 'able' },
     before: StoredLease,
     lease: HomeLease,
     isDue: () => boolean,
@@ -182,11 +184,11 @@ export class Standby {
       this.#seen = { ...this.#seen, index }
     }
     try {
-      await trial.begin(commit)
+      await preflight.begin(commit)
       log(`${lease.home.name} has lost its leases, so this machine takes over`)
     } catch (error) {
       if (error !== back && this.#tried !== undefined)
-        this.#tried = { ...this.#tried, trial: { kind: 'unable', why: reasonOf(error) }, at: clock.now() }
+        this.#tried = { ...this.#tried, preflight: { kind: 'unable', why: reasonOf(error) }, at: clock.now() }
       throw error
     }
   }

@@ -16,8 +16,8 @@ export function openBackups(parts: Omit<Neighbours, Around>, around: Surrounding
   return openBackupParts(neighboursOf(parts, around))
 }
 
-/** `openSafeguards` opens backups, and the failover that rests on them. */
-export async function openSafeguards(
+/** `openBackupsAndFailover` opens backups, and the failover that rests on them. */
+export async function openBackupsAndFailover(
   parts: Omit<Neighbours, Around> & Pick<FailoverContext, 'isAbsent'>,
   around: Surroundings,
 ) {

@@ -24,7 +24,7 @@ import { windowReader } from '../api/host/window.ts'
 import { openAutoUpdates } from '../auto-update/host/parts.ts'
 import type { BackupRecords } from '../backup/host/records.ts'
 import { AppData } from '../data/host/data.ts'
-import type { Neighbours as DnsNeighbours } from '../dns/host/context.ts'
+import type { Dependencies as DnsDependencies } from '../dns/host/context.ts'
 import { openDns } from '../dns/host/parts.ts'
 import { Docker } from '../docker/host/docker.ts'
 import { Users } from '../docker/host/users.ts'
@@ -42,12 +42,12 @@ import { Monitor, type MonitorOptions } from '../units/host/monitor.ts'
 import { followForNginx } from '../units/host/nginx.ts'
 import { Units } from '../units/host/units.ts'
 import type { Watcher } from '../world.ts'
-import { bootOf, openSafeguards } from './backups.ts'
+import { bootOf, openBackupsAndFailover } from './backups.ts'
 import { fleetsEtcd, openEtcd } from './etcd.ts'
 import { type ImageParts, openImageParts } from './images.ts'
 import { type Surroundings, systemSurroundings } from './surroundings.ts'
 
-const LOOKS_PER_ROUND = 12
+const POLLS_PER_ROUND = 12
 /** appd.service restarts the daemon after this status. */
 const RESTART_STATUS = 75
 
@@ -68,7 +68,7 @@ export async function runDaemon(
   const { machineId, keys, store, fleet, sites, images, data, ingress, mesh, backups, failover, dns, jobs } =
     parts
   const traffic = new Traffic({ ...own, haproxy: ingress.proxy.haproxy, minuteMs: around.roundMs })
-  const apps = async () => allWithTraffic(...(await Promise.all([listing(parts), traffic.look()])))
+  const apps = async () => allWithTraffic(...(await Promise.all([listing(parts), traffic.poll()])))
   const alerts = await openAlertParts({ machineId, keys, etcd: settings, fleet, sites, apps }, around, signal)
   const watchers = [alerts, backups, dns]
   const server = new ApiServer(
@@ -131,14 +131,17 @@ async function openParts(etcd: KeyStoreOptions, around: Surroundings, signal: Ab
   )
   const shared = { machine, keys, etcd, store, fleet, docker, data, users, signal }
   const isAbsent = (id: string): boolean => ingress.absences.values.has(id)
-  const safeguards = await openSafeguards({ ...shared, images: imageParts.forBackups, isAbsent }, around)
-  records = safeguards.backups.records
-  const starting = { images: { fetch }, view: () => fleet.view(), failover: safeguards.failover }
+  const dataSafety = await openBackupsAndFailover(
+    { ...shared, images: imageParts.forBackups, isAbsent },
+    around,
+  )
+  records = dataSafety.backups.records
+  const starting = { images: { fetch }, view: () => fleet.view(), failover: dataSafety.failover }
   const units = new Units({ root, docker, mesh, store, data, monitor, users, ...starting })
   const own = { root, machineId, keys, store, fleet, sites }
   const firewalls = new FirewallWatch(own)
   const jobs = openJobs({ machine, keys, store, fleet, units, isTrial, log }, signal)
-  const known = { ...own, ...safeguards, images, data, courier, ingress, mesh, firewalls, dns, jobs }
+  const known = { ...own, ...dataSafety, images, data, courier, ingress, mesh, firewalls, dns, jobs }
   const parts = { ...known, autoUpdates: openAutoUpdates({ ...known, isTrial }, around, signal) }
   return { own, parts, docker, units, monitor, restart, imageParts, onListing }
 }
@@ -185,7 +188,11 @@ function clusterParts(
 }
 
 /** `servingParts` returns the proxy, the DNS that leads to it, and the part that stops it for a restart. */
-async function servingParts(own: Omit<DnsNeighbours, 'hasProxy'>, around: Surroundings, signal: AbortSignal) {
+async function servingParts(
+  own: Omit<DnsDependencies, 'hasProxy'>,
+  around: Surroundings,
+  signal: AbortSignal,
+) {
   const { root, roundMs, proxy: place, log } = around
   const hasProxy = (id: string): boolean => ingress.view().reports.get(id)?.isInstalled === true
   const dns = openDns({ ...own, hasProxy }, around, signal)
@@ -195,7 +202,7 @@ async function servingParts(own: Omit<DnsNeighbours, 'hasProxy'>, around: Surrou
     clock,
     place,
     dns,
-    lookMs: roundMs / LOOKS_PER_ROUND,
+    lookMs: roundMs / POLLS_PER_ROUND,
     log,
   })
   const boot = await bootOf(root)
@@ -229,7 +236,7 @@ async function serve(
   let [hasApps, neededAt, choresAt] = [false, clock.now(), clock.now()]
   const isIdle = (): boolean => clock.now() - neededAt >= roundMs && server.idleMs >= roundMs
   while (!signal.aborted) {
-    await clock.sleep(roundMs / LOOKS_PER_ROUND, signal)
+    await clock.sleep(roundMs / POLLS_PER_ROUND, signal)
     const apps = store.apps()
     if (apps !== undefined)
       hasApps = store.unreadable().size > 0 || apps.values().some(({ head }) => head.phase !== 'removed')

@@ -19,7 +19,7 @@ import type { Surroundings } from './surroundings.ts'
 /** A pulled image is kept for this many rounds after its plan, which may wait for a build or for an answer. */
 const PLAN_ROUNDS = 60
 
-interface Neighbours {
+interface Dependencies {
   machineId: string
   docker: Docker
   keys: KeyStore
@@ -30,7 +30,7 @@ interface Neighbours {
 
 /** `openImageParts` puts together all that pulls, sends and removes images. Their work ends with the signal. */
 export async function openImageParts(
-  { machineId, docker, keys, store, fleet, sites }: Neighbours,
+  { machineId, docker, keys, store, fleet, sites }: Dependencies,
   { root, docker: words, roundMs, log }: Surroundings,
   signal: AbortSignal,
 ) {

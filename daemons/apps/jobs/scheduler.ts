@@ -49,12 +49,12 @@ export class Scheduler {
   async run(signal: AbortSignal): Promise<void> {
     const { store, jobs, fleet, clock } = this.#options
     const subscriptions = [store, jobs, fleet].map(source => source.onChange(() => this.#wakeup.request()))
-    while (!signal.aborted) await this.#wakeup.wait(clock, this.#look(signal), signal)
+    while (!signal.aborted) await this.#wakeup.wait(clock, this.#reconcile(signal), signal)
     for (const end of subscriptions) end()
   }
 
   /** Returns the time until the next look. */
-  #look(signal: AbortSignal): number {
+  #reconcile(signal: AbortSignal): number {
     const { jobs, isLeading, now } = this.#options
     const names = this.#names()
     if (names.size === 0) return IDLE_MS
@@ -67,7 +67,7 @@ export class Scheduler {
       if (record === 'unreadable') continue
       try {
         const decision = this.#decide(app, job, record)
-        if (decision.kind !== 'wait') this.#begin(name, signal, () => this.#tend(app, job))
+        if (decision.kind !== 'wait') this.#begin(name, signal, () => this.#advance(app, job))
         else if (decision.until !== undefined) waitMs = Math.min(waitMs, decision.until - now())
       } catch (error) {
         this.#begin(name, signal, () => Promise.reject(error))
@@ -120,7 +120,7 @@ export class Scheduler {
   }
 
   /** The copy may lag, and would then take the unit of a new run for one that is left over. So this reads for itself. */
-  async #tend(app: string, job: string): Promise<void> {
+  async #advance(app: string, job: string): Promise<void> {
     const { jobs, fleet, now, log } = this.#options
     let stored: Stored | undefined
     for (let step = 0; step < STEPS_MAX; step++) {

@@ -14,7 +14,7 @@ const JOBS_KEY = '/_orlop/jobs'
 /** The leader, a machine and a person may write at one moment. */
 const TRIES_MAX = 20
 const LISTING_MS_MAX = 20_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 /** `Stored` is a record with its index. Without a key there is no record, and the index is 0. */
 export interface Stored {
@@ -57,7 +57,7 @@ export class JobStore {
     this.follow()
     const { clock } = this.#options
     await within(clock, LISTING_MS_MAX, async late => {
-      while (!this.#isListed && !late.aborted) await clock.sleep(LOOK_MS, late)
+      while (!this.#isListed && !late.aborted) await clock.sleep(POLL_MS, late)
     }).catch(() => {})
     if (!this.#isListed) throw new StoreAway('etcd does not answer')
   }

@@ -77,7 +77,7 @@ export class Leader {
       lostBefore = lost
     }
     const subscriptions = [store, fleet, ...watchers].map(source => source.onChange(onChange))
-    const tending = (async () => {
+    const leaseLoop = (async () => {
       while (!signal.aborted) {
         wasNeeded = this.#isNeeded()
         const pauseMs = wasNeeded ? await this.#lease.tend(signal) : IDLE_MS
@@ -87,13 +87,13 @@ export class Leader {
     })()
     while (!signal.aborted) {
       this.#observe()
-      const dueMs = this.#look(signal)
+      const dueMs = this.#reconcile(signal)
       const isTicking = this.#timers
         .values()
         .some(({ vigil, moves }) => (vigil?.isWaiting ?? true) || moves.isWaiting)
       await this.#wakeup.wait(clock, Math.min(dueMs, isTicking ? TICK_MS : IDLE_MS), signal)
     }
-    await tending
+    await leaseLoop
     for (const end of subscriptions) end()
   }
 
@@ -106,9 +106,9 @@ export class Leader {
 
   /** Returns undefined while a watcher cannot tell. */
   #wantsAppd(apps: ReadonlyMap<string, AppState>): boolean | undefined {
-    const wishes = (this.#options.watchers ?? []).map(watcher => watcher.isWanted())
-    if (wishes.includes(true) || apps.values().some(({ head }) => head.phase !== 'removed')) return true
-    return wishes.includes(undefined) ? undefined : false
+    const needs = (this.#options.watchers ?? []).map(watcher => watcher.isWanted())
+    if (needs.includes(true) || apps.values().some(({ head }) => head.phase !== 'removed')) return true
+    return needs.includes(undefined) ? undefined : false
   }
 
   #observe(): void {
@@ -131,7 +131,7 @@ export class Leader {
   }
 
   /** Returns the time until a decision changes by itself. */
-  #look(signal: AbortSignal): number {
+  #reconcile(signal: AbortSignal): number {
     const { store, fleet, clock, decide = next } = this.#options
     const [apps, view] = [store.apps(), fleet.view()]
     let dueMs = IDLE_MS

@@ -18,7 +18,7 @@ const SILENCE_MS_MAX = 5 * 60_000
 const ABSENCE_SECONDS_MAX = 20 * 60
 /** The other proxies get this long to begin holding requests. */
 const HOLDING_MS = 2_000
-const LOOK_MS = 5_000
+const POLL_MS = 5_000
 
 export interface RestartOptions {
   machineId: string
@@ -90,7 +90,7 @@ export class PlannedRestart {
 
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options
-    for (let trouble = ''; !signal.aborted; await this.#wakeup.wait(clock, LOOK_MS, signal)) {
+    for (let trouble = ''; !signal.aborted; await this.#wakeup.wait(clock, POLL_MS, signal)) {
       if (this.#plan !== undefined && clock.now() - this.#plan.askedAt > SILENCE_MS_MAX) this.stay()
       if (this.#plan !== undefined) continue
       const line = await this.#tidy().then(

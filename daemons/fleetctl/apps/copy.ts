@@ -20,8 +20,8 @@ export interface Copy {
 /** `Found` is what lies at a path, behind any link. */
 export type Found = 'folder' | 'file' | 'nothing'
 
-/** `Landing` says where the source goes: into the target, or in its place, under the target's name. */
-export type Landing = 'inside' | 'as-target'
+/** `Placement` says where the source goes: into the target, or in its place, under the target's name. */
+export type Placement = 'inside' | 'as-target'
 
 /** `copyIn` reads the operands. @throws Failure */
 export function copyIn(source: string, target: string): Copy {
@@ -52,7 +52,7 @@ export function nameOf(source: string): string {
 }
 
 /** `landingOf` decides by what the source and the target are. @throws Failure */
-export function landingOf(isFolder: boolean, target: string, found: Found): Landing {
+export function landingOf(isFolder: boolean, target: string, found: Found): Placement {
   if (found === 'folder') return 'inside'
   if (found === 'file' && isFolder) throw new Failure(`${target} is a file, and a folder cannot replace it`)
   if (!isFolder && /\/\.?$/.test(target)) throw new Failure(`there is no folder ${target}; make it first`)

@@ -13,8 +13,8 @@ export interface PortPair {
   remote: number
 }
 
-/** `Way` is a machine through which a service can be reached. */
-export interface Way {
+/** `Gateway` is a machine through which a service can be reached. */
+export interface Gateway {
   id: string
   name: string
   ip: string
@@ -45,8 +45,8 @@ export function clusterName(app: string, service: string): string {
 }
 
 /** `waysTo` lists the machines to try. Those on which the service runs come first, since they save a hop. */
-export function waysTo(app: AppBody, service: ServiceBody, others: readonly Way[]): Way[] {
-  const serving = ({ instances }: ServiceBody): Way[] =>
+export function waysTo(app: AppBody, service: ServiceBody, others: readonly Gateway[]): Gateway[] {
+  const serving = ({ instances }: ServiceBody): Gateway[] =>
     instances.flatMap(({ state, machine }) => (state === 'passed' && machine ? [machine] : []))
   const all = [...serving(service), ...app.services.flatMap(serving), ...others].filter(({ ip }) => ip !== '')
   return all.filter(({ id }, at) => all.findIndex(one => one.id === id) === at).slice(0, WAYS_MAX)

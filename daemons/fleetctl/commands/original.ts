@@ -27,10 +27,10 @@ export async function stopAndStart(patience: Patience, units: readonly UnitBody[
   try {
     return await waitAll(patience, [...byName.keys()], async (view, name, waitedMs): Promise<Look> => {
       const unit = byName.get(name)!
-      const look = unit.isGlobal
+      const check = unit.isGlobal
         ? await lookAtGlobal(view, name, 'loaded', { waitedMs, ranOn: unit.ranOn })
         : await lookAtState(view, name, 'loaded')
-      return look.kind === 'done' ? { kind: 'done', line: '' } : look
+      return check.kind === 'done' ? { kind: 'done', line: '' } : check
     })
   } finally {
     for (const name of byName.keys()) await client.put({ name, desiredState: 'launched' })

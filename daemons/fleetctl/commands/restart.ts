@@ -128,12 +128,12 @@ async function restartAll(
   const machinesOf = new Map(targets.map(({ unit, machines }) => [unit.name, machines]))
   const late = await waitAll(patience, names, async (view, name, waitedMs) => {
     const restarted = { machines: machinesOf.get(name), id: ids.get(name), waitedMs }
-    return old.judge(view, name, await lookAtRestart(view, name, restarted), waitedMs)
+    return old.judge(view, name, await checkRestart(view, name, restarted), waitedMs)
   })
   return tellLate(context, late, 'restart') === undefined ? 0 : 1
 }
 
-async function lookAtRestart(
+async function checkRestart(
   view: View,
   name: string,
   restarted: { machines: readonly string[] | undefined; id: string | undefined; waitedMs: number },
@@ -146,10 +146,10 @@ async function lookAtRestart(
   if (id === undefined && !isGlobal(unit) && unit.currentState !== 'launched')
     return await lookAtState(view, name, 'launched')
   const states = view.states(name).filter(({ machineID = '' }) => machines?.includes(machineID) ?? true)
-  const look = lookAtSystemd(name, states, { ...expected, isGlobal: isGlobal(unit) })
-  return look.kind === 'done'
+  const check = lookAtSystemd(name, states, { ...expected, isGlobal: isGlobal(unit) })
+  return check.kind === 'done'
     ? { kind: 'done', line: await view.line(name, 'launched', machines?.[0]) }
-    : look
+    : check
 }
 
 async function update(context: Context): Promise<number> {
@@ -207,9 +207,9 @@ async function updateAll(
     if (unit === undefined) return { kind: 'failed', reason: `Unit ${name} does not exist` }
     const wanted = unit.desiredState ?? 'inactive'
     const expected = { hash: hashes.get(name), isLaunched: wanted === 'launched', waitedMs }
-    const look = lookAtSystemd(name, view.states(name), { ...expected, isGlobal: isGlobal(unit) })
-    if (look.kind === 'done') return { kind: 'done', line: await view.line(name, wanted) }
-    return old.judge(view, name, look, waitedMs)
+    const check = lookAtSystemd(name, view.states(name), { ...expected, isGlobal: isGlobal(unit) })
+    if (check.kind === 'done') return { kind: 'done', line: await view.line(name, wanted) }
+    return old.judge(view, name, check, waitedMs)
   })
   return tellLate(context, late, 'run with its new text') === undefined ? 0 : 1
 }

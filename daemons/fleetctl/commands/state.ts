@@ -190,9 +190,9 @@ async function waitRaised(
     const found = raised.get(name)!.isGlobal
       ? await lookAtGlobal(view, name, wanted, sinceThen(name, waitedMs))
       : await lookAtState(view, name, wanted)
-    const look = forgiving.judge(view, name, found)
+    const check = forgiving.judge(view, name, found)
     // An unchanged unit prints no line, but is still checked because it may not be running.
-    return look.kind === 'done' && !raised.get(name)!.isChanged ? { kind: 'done', line: '' } : look
+    return check.kind === 'done' && !raised.get(name)!.isChanged ? { kind: 'done', line: '' } : check
   })
   if (tellLate(context, late, `report state ${wanted}`) !== undefined) {
     io.err('Error waiting for unit states, exit status: 1\n')

@@ -29,7 +29,7 @@ const PREFIX = '/fleet/v1'
 /** Guards against a server that sends pages without end. */
 const PAGES_MAX = 100_000
 /** The most units read in one request. The server accepts more. */
-const LOOK_UNITS_MAX = 500
+const BULK_UNITS_MAX = 500
 /** The limits of one bulk write. A cluster under emulation must answer before the client times out. */
 const PUT_UNITS_MAX = 25
 const PUT_CHARS_MAX = 200_000
@@ -75,16 +75,16 @@ export class ApiClient implements Client {
   }
 
   async getBulk(names: readonly string[]): Promise<LookBody | undefined> {
-    const look: LookBody = { units: [], states: [] }
-    for (let from = 0; from < names.length; from += LOOK_UNITS_MAX) {
-      const part = names.slice(from, from + LOOK_UNITS_MAX)
+    const bulk: LookBody = { units: [], states: [] }
+    for (let from = 0; from < names.length; from += BULK_UNITS_MAX) {
+      const part = names.slice(from, from + BULK_UNITS_MAX)
       const reply = await this.#sendBulk('get', { names: part })
       if (reply === undefined) return undefined
       const { units, states } = JSON.parse(reply.body) as LookBody
-      look.units.push(...units.map(wholeUnit))
-      look.states.push(...states)
+      bulk.units.push(...units.map(wholeUnit))
+      bulk.states.push(...states)
     }
-    return look
+    return bulk
   }
 
   async putBulk(units: readonly UnitBody[]): Promise<boolean> {

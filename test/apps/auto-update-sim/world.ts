@@ -78,7 +78,7 @@ export class ImageWorld {
   }
 
   /** Starts a leader. `step` is awaited before and after each of its writes, requests and pulls. */
-  lead({ lookMs = 10 * MINUTE, step = async (_name: string): Promise<void> => {} } = {}): () => void {
+  lead({ pollMs = 10 * MINUTE, step = async (_name: string): Promise<void> => {} } = {}): () => void {
     const stop = new AbortController()
     const stepped =
       <A extends unknown[], R>(name: string, work: (...args: A) => Promise<R>) =>
@@ -113,7 +113,7 @@ export class ImageWorld {
       hasBackups: () => this.hasBackups,
       isLeading: () => true,
       isTrial: () => this.isTrial,
-      ...{ clock: this.clock, lookMs, now: () => this.now },
+      ...{ clock: this.clock, pollMs, now: () => this.now },
       log: line => this.log.push(line),
     }).run(AbortSignal.any([stop.signal, this.#ending.signal]))
     return () => stop.abort()

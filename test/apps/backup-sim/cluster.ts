@@ -18,7 +18,7 @@ export const KIT = { format: 1, password: 'password', offsite: OFFSITE }
 export const [ROWS, PICTURE] = [`/${PLACE}/rows`, `/${PLACE}/picture`]
 /** A privileged service is not started by a test of a restore, which so needs no Docker. */
 const REVISION = revisionOf({ db: { volumes: [volume('db', '/data')], privileged: true } })
-const LOOKS = ['maker', 'keeper', 'tester', 'verify', 'tend']
+const TASKS = ['maker', 'keeper', 'tester', 'verify', 'cleanUp']
 
 // Each machine may do the work of a lease's holder. A test chooses the one that does.
 Object.defineProperty(Lease.prototype, 'isHeld', { get: () => true })
@@ -123,9 +123,9 @@ export class Cluster {
   }
 
   /** Lets each machine do its timed work once, or only these parts of it. */
-  async look(...names: string[]): Promise<void> {
-    for (const name of names.length > 0 ? names : LOOKS)
-      for (const machine of this.machines) await machine.look(name)
+  async runTasks(...names: string[]): Promise<void> {
+    for (const name of names.length > 0 ? names : TASKS)
+      for (const machine of this.machines) await machine.runTasks(name)
   }
 
   /** Asks as fleetctl does. */

@@ -69,10 +69,10 @@ export class Machine {
   }
 
   /** Does timed work once. A failure is logged, as by the daemon. */
-  async look(...names: string[]): Promise<void> {
+  async runTasks(...names: string[]): Promise<void> {
     for (const name of names)
       if (this.isUp)
-        await onMachine(this, this.engine.looks[name]).catch(error => {
+        await onMachine(this, this.engine.tasks[name]).catch(error => {
           if (describeFailure(error) === undefined && !(error instanceof SiteAway)) throw error
           this.#log(error.message)
         })

@@ -23,10 +23,10 @@ export async function begin(t: Test, { size = 2, hasOffsite = true, days = 3 } =
 }
 
 /** `live` lets time pass, has the app write, and lets all machines look once. */
-export async function live(cluster: Cluster, ms: number, ...looks: string[]): Promise<void> {
+export async function live(cluster: Cluster, ms: number, ...tasks: string[]): Promise<void> {
   await pass(ms)
   cluster.write(ROWS)
-  await cluster.look(...looks)
+  await cluster.runTasks(...tasks)
 }
 
 /** `addSurplus` makes timed points that the next pruning may forget, and returns the name of one. */
@@ -57,7 +57,7 @@ export function damagePicture({ cluster }: Story, store: Store): void {
 /** `checkNow` has the backup machine read all its repositories. */
 export async function checkNow({ cluster }: Story): Promise<void> {
   await cluster.keeper.ask('/site/shop/suspect', {})
-  await cluster.look('tester')
+  await cluster.runTasks('tester')
 }
 
 /**

@@ -67,7 +67,7 @@ class Year {
     this.#ends = this.#ends.filter(({ at }) => at > trueNow())
     for (const cluster of world.clusters) {
       cluster.write(ROWS, ...(this.#random.chance(0.005) ? [PICTURE] : []))
-      await cluster.look()
+      await cluster.runTasks()
     }
     const drilled = world.offsite
       ?.listed()
@@ -209,8 +209,8 @@ class Year {
       world.beforeStep = undefined
       const parts = cluster.machines.map(({ freePart }) => freePart)
       for (const machine of cluster.machines) machine.freePart = Math.min(machine.freePart, 0.21)
-      for (let looks = 0; looks < 3; looks++)
-        await pass(13 * HOUR).then(() => cluster.look('keeper', 'tester'))
+      for (let rounds = 0; rounds < 3; rounds++)
+        await pass(13 * HOUR).then(() => cluster.runTasks('keeper', 'tester'))
       for (const [at, machine] of cluster.machines.entries()) machine.freePart = parts[at]
     }
     const failure = await cluster.transfer('restore', { point: key.split(' ')[0] })

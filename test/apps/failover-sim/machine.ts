@@ -166,7 +166,7 @@ export class Machine {
         backup: { ...SOUND, on: { id: known.on }, last: { generation: head.generation ?? 0, revision: 1 } },
         now: world.calendar,
       }),
-      trial: async (app, lease) => ({ kind: 'able', begin: begin(app, lease) }),
+      preflight: async (app, lease) => ({ kind: 'able', begin: begin(app, lease) }),
       report: async () => {},
     })
   }

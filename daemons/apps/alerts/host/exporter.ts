@@ -7,7 +7,7 @@ import { Complaints, Duty, LOOKS_PER_MINUTE, METRICS_FILE, type Neighbours, type
 import type { Observer } from './observer.ts'
 
 /** The file goes within a sixth of a look of the lease's end, also while a look hangs. */
-const CHECKS_PER_LOOK = 6
+const LEASE_CHECKS_PER_POLL = 6
 
 /**
  * `exportMetrics` keeps the cluster's figures in node-exporter's folder, on one machine. It has a lease of its own,
@@ -20,7 +20,7 @@ export async function exportMetrics(
   signal: AbortSignal,
 ): Promise<void> {
   const duty = new Duty('metrics', neighbours, around)
-  const [path, lookMs] = [around.root + METRICS_FILE, around.roundMs / LOOKS_PER_MINUTE]
+  const [path, pollMs] = [around.root + METRICS_FILE, around.roundMs / LOOKS_PER_MINUTE]
   const complaints = new Complaints('metrics', around.log)
   const remove = (): Promise<void> => rm(path, { force: true }).catch(() => {})
   const write = async (): Promise<void> => {
@@ -29,14 +29,14 @@ export async function exportMetrics(
       await replaceFile(path, metricsText(seen, troublesOf(seen, Date.now())))
   }
   const writing = async (): Promise<void> => {
-    for (; !signal.aborted; await clock.sleep(lookMs, signal)) {
+    for (; !signal.aborted; await clock.sleep(pollMs, signal)) {
       if (!duty.lease.isHeld || (await complaints.guard(write))) continue
       await remove()
       duty.stepDown()
     }
   }
   const clearing = async (): Promise<void> => {
-    for (; !signal.aborted; await clock.sleep(lookMs / CHECKS_PER_LOOK, signal))
+    for (; !signal.aborted; await clock.sleep(pollMs / LEASE_CHECKS_PER_POLL, signal))
       if (!duty.lease.isHeld) await remove()
   }
   await Promise.all([duty.run(signal), writing(), clearing()])

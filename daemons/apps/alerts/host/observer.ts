@@ -27,7 +27,7 @@ export class Observer {
   readonly #around: Place
   readonly #api: FleetApi
   #last: Pick<Seen, 'machines' | 'gone'> = { machines: [], gone: [] }
-  #lookedAt = Number.NEGATIVE_INFINITY
+  #polledAt = Number.NEGATIVE_INFINITY
   #locks = { since: new Map<string, number>(), readAt: Number.NEGATIVE_INFINITY }
 
   constructor(neighbours: Neighbours, around: Place) {
@@ -51,10 +51,10 @@ export class Observer {
       units: units.flatMap(page => page.units ?? []),
       states: states.flatMap(page => page.states ?? []),
     }
-    if (this.#isRecent(this.#lookedAt))
+    if (this.#isRecent(this.#polledAt))
       seen.gone = goneAfter({ ...seen, ...this.#last }, machines, Date.now())
     this.#last = { machines, gone: seen.gone }
-    this.#lookedAt = clock.now()
+    this.#polledAt = clock.now()
     const asking = inParallel(machines, async ({ id }) => void seen.facts.set(id, await this.#factsOf(id)))
     const [health] = await Promise.all([this.health(listing.lockHolders), asking])
     return { ...seen, health }

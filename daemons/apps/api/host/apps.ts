@@ -46,7 +46,7 @@ import type { Sites } from './sites.ts'
 
 /** The leader rewrites the head at each step, so a user's change may need several tries. */
 const TRIES_MAX = 20
-const LOOK_MS = 250
+const POLL_MS = 250
 /** No event tells of a home's pulls, so a client that follows `preparing` gets its turn to ask this often. */
 const PREPARING_WAIT_MS = 5_000
 const LISTING_MS_MAX = 20_000
@@ -155,7 +155,7 @@ function planningOf(parts: Parts) {
     proxies: () => proxiesOf(parts),
     policy: () => readPolicy(parts.root),
     // Before the first app, the question has to start the other machines' appd.
-    ...(firewalls && { firewalls: () => firewalls.look(0, FACTS_MS_MAX) }),
+    ...(firewalls && { firewalls: () => firewalls.poll(0, FACTS_MS_MAX) }),
     holders: name => holdersOf(parts, name),
     contents: paths => parts.sites.contents(app, paths),
     backups: parts.backups,
@@ -224,7 +224,7 @@ async function firewallsFor(
   ageMsMax = 0,
 ): Promise<Firewalls | undefined> {
   const hasPorts = apps.some(({ revisions }) => revisions.values().some(one => publishedOf(one).length > 0))
-  return hasPorts ? await firewalls?.look(ageMsMax) : undefined
+  return hasPorts ? await firewalls?.poll(ageMsMax) : undefined
 }
 
 async function existing({ store }: Parts, name: string): Promise<AppState> {
@@ -236,9 +236,9 @@ async function existing({ store }: Parts, name: string): Promise<AppState> {
 /** `allApps` returns the apps by name. @throws StoreAway */
 export async function allApps(store: AppStore): Promise<AppState[]> {
   // A daemon that its socket has just started has not listed the apps yet.
-  for (let waitedMs = 0; store.apps() === undefined; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; store.apps() === undefined; waitedMs += POLL_MS) {
     if (waitedMs > LISTING_MS_MAX) throw new StoreAway('etcd does not answer')
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
   return [...store.apps()!.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
 }
@@ -250,7 +250,7 @@ export async function listing(parts: Parts): Promise<AppsBody> {
   await parts.jobs?.readyFor(await allApps(store))
   const [view, apps] = [await fleet.look(), await allApps(store)]
   const [backups, dns] = [parts.backups?.describe(apps), parts.dns?.describe(view)]
-  const found = await parts.autoUpdates?.look(apps, view)
+  const found = await parts.autoUpdates?.read(apps, view)
   return {
     ...(found?.reportedAt !== undefined && { imagesReportedAt: found.reportedAt }),
     ...(dns && { dns }),
@@ -279,7 +279,7 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
     })
     const lines = new Map<string, string>()
     for (const [unit, last] of asked) lines.set(unit, (await last)[0] ?? '')
-    const images = (await parts.autoUpdates?.look([app], view))?.imagesOf(app)
+    const images = (await parts.autoUpdates?.read([app], view))?.imagesOf(app)
     const described = withImages(
       describe(parts, app, view, unit => lines.get(unit) ?? ''),
       images,
@@ -290,15 +290,15 @@ async function show(parts: Parts, name: string, { query, signal }: Exchange): Pr
   }
   if (status.tag !== after) return status
   const changed = Promise.withResolvers<void>()
-  const look = (): void => {
+  const recheck = (): void => {
     const [now, seen] = [store.apps()?.get(name), fleet.view()]
     if (now === undefined || seen === undefined || describe(parts, now, seen).tag !== after) changed.resolve()
   }
-  const subscriptions = [store, fleet, ingress, parts.jobs].map(source => source?.onChange(look))
+  const subscriptions = [store, fleet, ingress, parts.jobs].map(source => source?.onChange(recheck))
   const timer = setTimeout(changed.resolve, status.phase === 'preparing' ? PREPARING_WAIT_MS : WAIT_MS_MAX)
   signal.addEventListener('abort', () => changed.resolve())
   // The head may have changed while fleet was asked.
-  if (store.apps() !== undefined) look()
+  if (store.apps() !== undefined) recheck()
   await changed.promise
   clearTimeout(timer)
   for (const end of subscriptions) end?.()

@@ -14,7 +14,7 @@ import { Refusal } from '../refusal.ts'
 import { allApps } from './apps.ts'
 import type { Route } from './server.ts'
 
-const LOOK_MS = 500
+const POLL_MS = 500
 /** The copy of fleet's state shows a drain this long after it was set, at the latest. */
 const MARK_MS_MAX = 30_000
 
@@ -91,7 +91,7 @@ async function untilDrained(
 ): Promise<void> {
   const watch = new DrainWatch(id)
   const beganAt = performance.now()
-  for (let said = ''; !signal.aborted; await pause(LOOK_MS)) {
+  for (let said = ''; !signal.aborted; await pause(POLL_MS)) {
     const [apps, view] = [await allApps(store), await fleet.look()]
     const machine = view.machines.get(id)
     const waitedMs = performance.now() - beganAt

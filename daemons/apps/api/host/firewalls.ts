@@ -28,14 +28,14 @@ interface Options {
   sites: { peer(machineId: string): Peer }
 }
 
-type Said = Firewall | 'older' | 'silent'
+type FirewallAnswer = Firewall | 'older' | 'silent'
 
 /** `FirewallWatch` keeps what the machines have last said about their firewalls. */
 export class FirewallWatch {
   readonly #options: Options
   #own: Firewall = NO_POLICY
   /** By machine ID. */
-  #said = new Map<string, { name: string; firewall: Said; at: number }>()
+  #said = new Map<string, { name: string; firewall: FirewallAnswer; at: number }>()
   #askedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: Options) {
@@ -54,13 +54,13 @@ export class FirewallWatch {
     }
   }
 
-  /** Returns the result of the last `look`. */
+  /** Returns the result of the last `poll`. */
   view(): Firewalls {
     return { own: this.#own, others: new Map(this.#said.values().map(one => [one.name, one.firewall])) }
   }
 
   /** Reads this machine's firewall, and asks the others unless they were asked within `ageMsMax`. */
-  async look(ageMsMax = 0, answerMsMax = ANSWER_MS_MAX): Promise<Firewalls> {
+  async poll(ageMsMax = 0, answerMsMax = ANSWER_MS_MAX): Promise<Firewalls> {
     const { root, machineId, fleet } = this.#options
     this.#own = await readFirewall(root)
     if (performance.now() - this.#askedAt < ageMsMax) return this.view()
@@ -77,7 +77,7 @@ export class FirewallWatch {
     return this.view()
   }
 
-  async #ask(id: string, answerMsMax: number): Promise<Said> {
+  async #ask(id: string, answerMsMax: number): Promise<FirewallAnswer> {
     const peer = { ...this.#options.sites.peer(id), signal: AbortSignal.timeout(answerMsMax) }
     try {
       const { guarded, ...policy } = (await json(await open(peer, 'GET', PATH))) as Required<Firewall>

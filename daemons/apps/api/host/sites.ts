@@ -31,7 +31,7 @@ export interface Local {
 /** `AddressOf` says where the appd of the machine with this IP address listens. */
 export type AddressOf = (ip: string) => { host: string; port: number }
 
-interface Order {
+interface PrepareRequest {
   number: number
   services: string[]
   made: string[]
@@ -57,7 +57,7 @@ export class Sites {
 
   /** A revision travels by its number: the other machine reads it from etcd. */
   of(machineId: string): Site {
-    const ask = async <T>(app: string, work: string, order: Partial<Order>): Promise<T> =>
+    const ask = async <T>(app: string, work: string, order: Partial<PrepareRequest>): Promise<T> =>
       await call<T>(this.peer(machineId), `/v1/site/${app}/${work}`, order)
     return {
       fetchImages: ({ app, number }, services) => ask(app, 'images', { number, services: [...services] }),
@@ -144,7 +144,7 @@ export function siteRoutes({ store, units, data, journal }: Local): Route[] {
     (
       await wanted(app, head => head.phase === 'preparing' && head.target === number && !head.transfer)
     ).revisions.get(number)!
-  const work = (name: string, run: (app: string, order: Order) => Promise<unknown>): Route => ({
+  const work = (name: string, run: (app: string, order: PrepareRequest) => Promise<unknown>): Route => ({
     method: 'POST',
     path: `/v1/site/*/${name}`,
     async answer(exchange, app) {
@@ -206,8 +206,8 @@ function isDeleting({ phase, deletesData }: Head): boolean {
   return phase === 'removing' && deletesData === true
 }
 
-function readOrder(value: unknown): Order {
-  const { number = 0, services = [], made = [], seed } = (value ?? {}) as Partial<Order>
+function readOrder(value: unknown): PrepareRequest {
+  const { number = 0, services = [], made = [], seed } = (value ?? {}) as Partial<PrepareRequest>
   if (![services, made].every(list => Array.isArray(list) && list.every(item => typeof item === 'string')))
     throw new Refusal(400, 'services and made must be lists of names')
   return { number, services, made, ...(seed && { seed }) }

@@ -49,7 +49,7 @@ export class Traffic {
 
   get routes(): Route[] {
     return [
-      { method: 'GET', path: TRAFFIC_PATH, answer: async exchange => exchange.send(await this.look()) },
+      { method: 'GET', path: TRAFFIC_PATH, answer: async exchange => exchange.send(await this.poll()) },
       { method: 'GET', path: SITE_PATH, answer: async exchange => exchange.send(await this.#own()) },
     ]
   }
@@ -60,7 +60,7 @@ export class Traffic {
   }
 
   /** Asks all machines, if any app has a route. @throws StoreAway */
-  async look(): Promise<TrafficBody> {
+  async poll(): Promise<TrafficBody> {
     const { store, fleet } = this.#options
     const routed = (await allApps(store)).flatMap(({ head, revisions }): Revision[] => {
       const revision = head.phase === 'removed' ? undefined : revisions.get(head.target)

@@ -17,9 +17,9 @@ import { CheckStore } from '../store.ts'
 import { Updater } from '../updater.ts'
 
 /** A look is one read of etcd, and there are this many in a round. */
-const LOOKS_PER_ROUND = 2
+const POLLS_PER_ROUND = 2
 
-interface Neighbours {
+interface Dependencies {
   machineId: string
   keys: KeyStore
   store: AppStore
@@ -33,33 +33,33 @@ interface Neighbours {
 
 /** `openAutoUpdates` joins the checks of images with the listings and the updater. */
 export function openAutoUpdates(
-  neighbours: Neighbours,
+  dependencies: Dependencies,
   { roundMs, log }: { roundMs: number; log(line: string): void },
   signal: AbortSignal,
 ): AutoUpdates & { run(isLeading: () => boolean): Promise<void> } {
-  const { keys, fleet, images, mesh, backups, isTrial } = neighbours
+  const { keys, fleet, images, mesh, backups, isTrial } = dependencies
   const checks = new CheckStore(keys, clock, Date.now)
   const hasBackups = (app: string): boolean => backups.isOn(app)
   const pull = async ({ app, running, services }: Use, name: string) => {
     const puller = pullerOf(running, services, app.head.home, await fleet.look())
     const wanted = { app: app.name, name, arch: running.arch ?? DEFAULT_ARCH, puller }
-    return await pullFor({ ...wanted, takesCopy: name.includes('@') }, neighbours, () => {}, signal)
+    return await pullFor({ ...wanted, takesCopy: name.includes('@') }, dependencies, () => {}, signal)
   }
   const machines = async () => {
-    const asked = [factsOfMachines(neighbours), mesh.unreachable(), machineListing(neighbours)] as const
+    const asked = [factsOfMachines(dependencies), mesh.unreachable(), machineListing(dependencies)] as const
     const [facts, down, { lockHolders }] = await Promise.all(asked)
     return { facts, down, lockHolders }
   }
   return {
     run: isLeading =>
       new Updater({
-        ...{ ...neighbours, checks, pull, machines, hasBackups, isLeading, clock, log },
+        ...{ ...dependencies, checks, pull, machines, hasBackups, isLeading, clock, log },
         digestOf: name => images.digestOf(name),
-        lookMs: roundMs / LOOKS_PER_ROUND,
+        pollMs: roundMs / POLLS_PER_ROUND,
         now: Date.now,
       }).run(signal),
     notePull: (app, name, facts) => checks.notePull(app, name, facts),
-    async look(apps, view) {
+    async read(apps, view) {
       const stored = apps.some(app => usesOf(app, Date.now()).length > 0) ? await checks.read() : NO_CHECKS
       const known = isTrial() ? { ...stored, waitsFor: 'the end of the trial' } : stored
       const scene = { checks: known, view, hasBackups, now: Date.now() }

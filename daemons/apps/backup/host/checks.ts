@@ -2,11 +2,11 @@ import type { KeeperRecord } from '#lib/apps/backup/records.ts'
 import type { Scope } from '../restic/host/check.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
-import { type Checked, Healer } from './healer.ts'
+import { type CheckResult, Healer } from './healer.ts'
 import type { Remover } from './remover.ts'
 import { problemOf, reasonOf } from './work.ts'
 
-export interface CheckOrder {
+export interface CheckRequest {
   /** An app, or the cluster's keys. */
   name: string
   repositories: readonly Repository[]
@@ -25,12 +25,15 @@ export interface CheckOrder {
 export async function checkAll(
   context: Context,
   remover: Remover,
-  order: CheckOrder,
+  request: CheckRequest,
 ): Promise<KeeperRecord['damage']> {
-  const { name, repositories, scope, old, newest } = order
-  const results = new Map<Repository, Checked | undefined>()
+  const { name, repositories, scope, old, newest } = request
+  const results = new Map<Repository, CheckResult | undefined>()
   const check = async (repository: Repository): Promise<void> => {
-    const sources = async () => [...repositories.filter(one => one !== repository), ...(await order.others())]
+    const sources = async () => [
+      ...repositories.filter(one => one !== repository),
+      ...(await request.others()),
+    ]
     // A place that does not answer is left to the trouble about overdue points.
     const failed = (error: unknown): undefined =>
       void context.log(`${name}: no check: ${reasonOf(error, context)}`)
@@ -45,7 +48,7 @@ export async function checkAll(
   if (first?.kind === 'damaged' && rest.some(one => one?.kind === 'healed')) await check(repositories[0]!)
   const findings = [...results.values()].filter(one => one !== undefined && one.kind !== 'sound')
   const isComplete = ![...results.values()].includes(undefined)
-  if (findings.some(({ kind }) => kind === 'postponed')) order.postpone?.()
+  if (findings.some(({ kind }) => kind === 'postponed')) request.postpone?.()
   for (const { why } of findings) context.log(`${name}: ${why}`)
   await remover.dropPacksKeptAside(name, isComplete && findings.length === 0)
   if (findings.length === 0) return isComplete ? undefined : old && { ...old, after: -1 }

@@ -89,7 +89,7 @@ export class ClusterPoints {
     if (isResting || !(isOld || (isSettled && content !== saved) || problem || offsiteProblem)) return
     try {
       if (isOld || content !== saved || problem) await this.#make(settings, apps, content)
-      await this.#spread()
+      await this.#replicate()
     } catch (error) {
       await this.#note({ problem: problemOf(problem, reasonOf(error, this.#context)) })
     }
@@ -193,8 +193,8 @@ export class ClusterPoints {
     }
   }
 
-  /** `#spread` copies the newest point off-site and to a second machine, and looks after all three once a day. */
-  async #spread(): Promise<void> {
+  /** `#replicate` copies the newest point off-site and to a second machine, and looks after all three once a day. */
+  async #replicate(): Promise<void> {
     const { machine, minuteMs } = this.#context
     const own = this.#places.own(CLUSTER)
     const newest = ((await own.wholePoints()) ?? []).slice(0, 1)

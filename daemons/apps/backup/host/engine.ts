@@ -5,10 +5,10 @@ import { Replacement } from '../../data/host/replace.ts'
 import { writersOf } from '../../docker/host/writers.ts'
 import { ClusterPoints } from './cluster.ts'
 import type { Context } from './context.ts'
-import { Following } from './following.ts'
 import { Jobs } from './jobs.ts'
 import { Keeper } from './keeper.ts'
-import { Logs } from './logs.ts'
+import { LogReceiver } from './log-receiver.ts'
+import { LogShipper } from './log-shipper.ts'
 import { Maker } from './maker.ts'
 import { watchProtection } from './offsite.ts'
 import { OldData } from './old-data.ts'
@@ -22,7 +22,7 @@ import { Transfers } from './transfers.ts'
 import { repeat } from './work.ts'
 
 /** The parts that touch disks and other machines. A simulation has its own. */
-interface Edges {
+interface Replaceable {
   places?: Places
   shelf?: Shelf
   replacement?: Replacement
@@ -31,23 +31,23 @@ interface Edges {
 interface OpenEngine {
   routes: Route[]
   /** The timed work. `run` repeats each until the daemon ends. */
-  looks: Record<string, () => Promise<void>>
+  tasks: Record<string, () => Promise<void>>
   run(): Promise<void>
 }
 
 /** `openEngine` puts the parts of backups together. */
-export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
-  const { places = new Places(context), shelf = new Shelf(context, places) } = edges
+export function openEngine(context: Context, replaced: Replaceable = {}): OpenEngine {
+  const { places = new Places(context), shelf = new Shelf(context, places) } = replaced
   const { store, records, machine, docker, tools } = context
   const jobs = new Jobs(context)
   const [maker, keeper] = [new Maker(context, places, jobs), new Keeper(context, places, shelf)]
-  const [following, logs] = [new Following(context, maker, jobs), new Logs(context, keeper, shelf)]
+  const [logShipper, logs] = [new LogShipper(context, maker, jobs), new LogReceiver(context, keeper, shelf)]
   const [scratch, cluster] = [
     new Scratch(context, shelf),
     new ClusterPoints(context, places, shelf, keeper.remover),
   ]
   const runs = (app: string): Promise<boolean> => runsHere(context, app)
-  const { replacement = new Replacement({ ...context, volumes: docker, runs }) } = edges
+  const { replacement = new Replacement({ ...context, volumes: docker, runs }) } = replaced
   const [tester, transfers] = [
     new Tester(context, keeper, scratch, logs.store),
     new Transfers(context, places, maker, replacement),
@@ -72,30 +72,30 @@ export function openEngine(context: Context, edges: Edges = {}): OpenEngine {
     if (kind === 'home') return store.apps()?.get(app)?.head.home?.id === machine.id
     return kind === 'keeper' ? keeper.apps().includes(app) : cluster.lease.isHeld
   }
-  const tend = async (): Promise<void> => {
+  const cleanUp = async (): Promise<void> => {
     if (store.apps() !== undefined) await records.flush(isOwn)
-    await oldData.tend()
+    await oldData.reconcile()
   }
-  const looks = {
+  const tasks = {
     verify: () => oldData.verify(),
-    tend,
+    cleanUp,
     maker: () => maker.look(),
     keeper: () => keeper.look(),
     tester: () => tester.look(),
-    following: () => following.look(),
-    logs: () => logs.look(),
+    logShipper: () => logShipper.reconcile(),
+    logs: () => logs.reconcile(),
     cluster: () => cluster.look(),
     protection: async () => (cluster.lease.isHeld ? await watchProtection(engine) : undefined),
   }
   // The extension may be removed while the daemon runs.
-  const keepUp = (look: () => Promise<void>) =>
-    repeat(context, async () => ((await isThere(tools.marker)) ? await look() : undefined))
+  const repeatTask = (task: () => Promise<void>) =>
+    repeat(context, async () => ((await isThere(tools.marker)) ? await task() : undefined))
   return {
     routes: [...clientRoutes(engine), ...siteRoutes(engine), ...logs.routes()],
-    looks,
+    tasks,
     run: async () => {
-      await Promise.all([holdLease(context, cluster), ...Object.values(looks).map(keepUp)])
-      await following.close()
+      await Promise.all([holdLease(context, cluster), ...Object.values(tasks).map(repeatTask)])
+      await logShipper.close()
     },
   }
 }

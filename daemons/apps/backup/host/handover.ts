@@ -12,14 +12,14 @@ import type { Context } from './context.ts'
 import type { Places } from './places.ts'
 import { type Remover, retentionOf } from './remover.ts'
 
-/** `Collected` is the answer of the present backup machine. That of an older release is empty. */
-export interface Collected {
+/** `CollectAnswer` is the answer of the present backup machine. That of an older release is empty. */
+export interface CollectAnswer {
   /** It has all the points, and has read its repository back. */
   isVerified?: boolean
 }
 
-/** `Unsound` says that a repository has damage of which no check knows yet. */
-export class Unsound extends UserError {}
+/** `DamageFound` says that a repository has damage of which no check knows yet. */
+export class DamageFound extends UserError {}
 
 /** `isFormer` tells whether this machine's repository of an app gets no more points. In doubt it does. */
 export function isFormer({ records, machine }: Context, app: string): boolean {
@@ -37,7 +37,7 @@ export async function offer(context: Context, places: Places, remover: Remover, 
   const before = (await own.snapshotIds()).sort()
   // Reading back may be a download of everything, and is of no use while this repository stays anyway.
   const isKept = before.length !== (await own.points()).length
-  const { isVerified = false } = await places.ask<Collected>(on!, app, 'collect', {
+  const { isVerified = false } = await places.ask<CollectAnswer>(on!, app, 'collect', {
     from: places.self(),
     isKept,
   })
@@ -69,7 +69,7 @@ export async function collect(
   from: Machine,
   own: Repository,
   isKept: boolean,
-): Promise<Collected> {
+): Promise<CollectAnswer> {
   const { records } = context
   const [{ isDirect }, retention] = [records.get(`home.${app}`)!, retentionOf(context, app)]
   const source = places.on(from, app)
@@ -89,6 +89,6 @@ export async function collect(
     throw new UserError(`the backups ${names.join(', ')} are damaged or of a drill, and stay on ${from.name}`)
   const doubt = `the backups of ${app} at ${own.access.place} are damaged, so those on ${from.name} stay`
   if (records.get(`keeper.${app}`)?.damage !== undefined) throw new UserError(doubt)
-  if ((await inspect(own, 'all')).kind !== 'sound') throw new Unsound(doubt)
+  if ((await inspect(own, 'all')).kind !== 'sound') throw new DamageFound(doubt)
   return { isVerified: true }
 }

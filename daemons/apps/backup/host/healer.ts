@@ -11,14 +11,14 @@ import { CLUSTER } from './places.ts'
 import { type Remover, retentionOf } from './remover.ts'
 import { reasonOf } from './work.ts'
 
-export type Checked =
+export type CheckResult =
   | { kind: 'sound' }
   /** There is damage, and a reader or etcd's silence keeps it from being healed now. */
   | { kind: 'postponed'; why: string; wantsAllFiles: false }
   /** `wantsAllFiles`: data has left the index, and a point that reads all files may bring it back. */
   | { kind: 'healed' | 'damaged'; why: string; wantsAllFiles: boolean }
 
-interface Survey {
+interface DamageReport {
   finding: Finding
   /** The names of the points. */
   damaged: ReadonlySet<string>
@@ -43,7 +43,7 @@ export class Healer {
    * @param sources returns the other repositories that may have the same points
    * @throws UserError if the check cannot be made
    */
-  async run(scope: Scope, sources: () => Promise<Repository[]>): Promise<Checked> {
+  async run(scope: Scope, sources: () => Promise<Repository[]>): Promise<CheckResult> {
     const finding = await inspect(this.#repository, scope)
     if (finding.kind === 'sound' && (await this.#marked()).size === 0) return finding
     try {
@@ -59,13 +59,13 @@ export class Healer {
     }
   }
 
-  async #heal(first: Finding, scope: Scope, sources: readonly Repository[]): Promise<Checked> {
-    const before = await this.#survey(first, scope)
+  async #heal(first: Finding, scope: Scope, sources: readonly Repository[]): Promise<CheckResult> {
+    const before = await this.#findDamage(first, scope)
     if (before.finding.kind === 'unsteady') return this.#unsteady()
     const [points, marked] = [await this.#points(), await this.#marked()]
     const obstacle = before.finding.kind === 'damaged' ? await this.#repair(before, sources) : undefined
     const isRepaired = before.finding.kind === 'damaged' && obstacle === undefined
-    const after = isRepaired ? await this.#survey(await inspect(this.#repository, scope), scope) : before
+    const after = isRepaired ? await this.#findDamage(await inspect(this.#repository, scope), scope) : before
     if (after.finding.kind === 'unsteady') return this.#unsteady()
     await this.#mark(after.damaged)
     const healed = (await this.#points()).filter(point => point.marks && !after.damaged.has(nameOf(point)))
@@ -98,8 +98,8 @@ export class Healer {
     return this.#damaged(fates.join('. '), isRepaired && isNew)
   }
 
-  /** `#survey` names the damaged points. It first brings the index in line with the packs, which loses nothing. */
-  async #survey(found: Finding, scope: Scope): Promise<Survey> {
+  /** `#findDamage` names the damaged points. It first brings the index in line with the packs, which loses nothing. */
+  async #findDamage(found: Finding, scope: Scope): Promise<DamageReport> {
     const repository = this.#repository
     let finding = found
     if (finding.kind === 'damaged' && finding.packs.length === 0) {
@@ -111,11 +111,14 @@ export class Healer {
     const isKnown = finding.kind === 'damaged' && damaged.symmetricDifference(await this.#marked()).size === 0
     if (scope === 'all' || isKnown || finding.kind === 'unsteady')
       return { finding, damaged, isAllRead: scope === 'all' }
-    return await this.#survey(await inspect(repository, 'all'), 'all')
+    return await this.#findDamage(await inspect(repository, 'all'), 'all')
   }
 
   /** `#repair` takes damaged packs out, and copies what is missing then. It returns the reason if it may not. */
-  async #repair({ finding, damaged }: Survey, sources: readonly Repository[]): Promise<string | undefined> {
+  async #repair(
+    { finding, damaged }: DamageReport,
+    sources: readonly Repository[],
+  ): Promise<string | undefined> {
     const [name, repository, remover] = [this.#name, this.#repository, this.#remover]
     let lacking = damaged
     if (finding.kind === 'damaged' && finding.packs.length > 0) {
@@ -177,14 +180,14 @@ export class Healer {
     return (await this.#repository.points()).filter(({ isWhole }) => isWhole)
   }
 
-  #unsteady(): Checked {
+  #unsteady(): CheckResult {
     return this.#damaged(
       'It returns other bytes at each read, so nothing is changed. Check its disk and memory',
       false,
     )
   }
 
-  #damaged(fate: string, wantsAllFiles: boolean): Exclude<Checked, { kind: 'sound' }> {
+  #damaged(fate: string, wantsAllFiles: boolean): Exclude<CheckResult, { kind: 'sound' }> {
     return {
       kind: 'damaged',
       why: `a check found damage at ${this.#repository.access.place}. ${fate}`,

@@ -11,8 +11,8 @@ const RENEW_MINUTES = 0.5
 /** A daemon that has just started learns of readers when they renew their holds. */
 const UNKNOWN_MINUTES = 2 * RENEW_MINUTES
 
-/** `Holds` knows the readers of the repositories that this machine may prune. restic's locks would keep new points out. */
-export class Holds {
+/** `ReadHolds` knows the readers of the repositories that this machine may prune. restic's locks would keep new points out. */
+export class ReadHolds {
   readonly #context: Context
   readonly #turns = new KeyedTurns()
   readonly #startedAt = performance.now()

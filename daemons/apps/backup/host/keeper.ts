@@ -14,8 +14,8 @@ import { Turns } from '#lib/turns.ts'
 import { Lease } from '../../leader/lease.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
-import { type Collected, collect, isFormer, offer } from './handover.ts'
-import { Meter } from './meter.ts'
+import { type CollectAnswer, collect, isFormer, offer } from './handover.ts'
+import { UploadMeter } from './meter.ts'
 import type { Places } from './places.ts'
 import { Remover, retentionOf } from './remover.ts'
 import type { Shelf } from './shelf.ts'
@@ -44,7 +44,7 @@ export class Keeper {
   readonly #context: Context
   readonly #places: Places
   readonly #shelf: Shelf
-  readonly #meter: Meter
+  readonly #meter: UploadMeter
   readonly #inits = new Turns()
   /** By app, the state of its repository at the last copy. */
   readonly #seen = new Map<string, string>()
@@ -55,7 +55,7 @@ export class Keeper {
     this.#context = context
     this.#places = places
     this.#shelf = shelf
-    this.#meter = new Meter(context, (app, uploads) => this.note(app, { uploads }))
+    this.#meter = new UploadMeter(context, (app, uploads) => this.note(app, { uploads }))
     this.remover = new Remover(context, shelf)
   }
 
@@ -136,7 +136,7 @@ export class Keeper {
       // A crowded disk is pruned sooner, and by the same rules.
       const minutes = (await this.#watchRoom(app)) ? OFFER_MINUTES : DAY_MINUTES
       if (Math.abs(Date.now() - this.recordOf(app).tidiedAt) >= minutes * minuteMs && !this.inUse.has(app))
-        await this.#attempt(`prune ${app}`, OFFER_MINUTES, () => this.turns.take(() => this.#tidy(app)))
+        await this.#attempt(`prune ${app}`, OFFER_MINUTES, () => this.turns.take(() => this.#prune(app)))
     }
     for (const app of await this.#shelf.apps()) await this.#handOver(app)
   }
@@ -175,7 +175,7 @@ export class Keeper {
   }
 
   /** Copies the points of a former backup machine, which may then delete its own. */
-  collect(app: string, from: Machine, isKept = false): Promise<Collected> {
+  collect(app: string, from: Machine, isKept = false): Promise<CollectAnswer> {
     return this.turns.take(async () => {
       if (!this.apps().includes(app)) throw new UserError(`this is not the backup machine of ${app}`)
       const [own] = await this.repositoriesOf(app)
@@ -257,8 +257,8 @@ export class Keeper {
     if ((await repository.wholePoints()) === undefined) await repository.init(like)
   }
 
-  /** `#tidy` prunes each repository, also if another fails. */
-  async #tidy(app: string): Promise<void> {
+  /** `#prune` prunes each repository, also if another fails. */
+  async #prune(app: string): Promise<void> {
     // A check may have begun while this waited for its turn.
     if (this.inUse.has(app)) return
     const reasons = await this.remover.expire(app, await this.repositoriesOf(app))

@@ -41,7 +41,7 @@ export interface Outcome {
   isComplete: boolean
 }
 
-interface Draft extends Pick<Outcome, 'isComplete'> {
+interface Prepared extends Pick<Outcome, 'isComplete'> {
   order: PointOrder
   point: Omit<Point, 'at'>
   /** Those of its data. */
@@ -95,45 +95,52 @@ export class Maker {
   }
 
   /** Makes a point now. @throws UserError */
-  point(job: Job, wish: Wish): Promise<Outcome> {
+  point(job: Job, options: Wish): Promise<Outcome> {
     return this.#turns.take(async () => {
-      let [outcome] = await this.#make([job], wish)
+      let [outcome] = await this.#make([job], options)
       // The parent may have been forgotten, or the repository lost. The second try asks.
       // A backup machine without room is replaced then.
-      if ('error' in outcome! && RETRIED.includes(outcome.status)) [outcome] = await this.#make([job], wish)
+      if ('error' in outcome! && RETRIED.includes(outcome.status))
+        [outcome] = await this.#make([job], options)
       if ('error' in outcome!) throw new UserError(outcome.error)
       return outcome!
     })
   }
 
-  async #make(jobs: readonly Job[], wish: Wish): Promise<(Outcome | Failed)[]> {
+  async #make(jobs: readonly Job[], options: Wish): Promise<(Outcome | Failed)[]> {
     const { root } = this.#context
     const triedAt = Date.now()
     const fail = (error: unknown): Failed => ({ error: reasonOf(error, this.#context) })
-    const drafts: (Draft | Failed)[] = []
-    for (const job of jobs) drafts.push(await this.#draft(job, wish).catch(fail))
-    const points = drafts.flatMap(draft => ('order' in draft ? draft.order : []))
+    const preparations: (Prepared | Failed)[] = []
+    for (const job of jobs) preparations.push(await this.#prepare(job, options).catch(fail))
+    const points = preparations.flatMap(prepared => ('order' in prepared ? prepared.order : []))
     const order = { kind: 'points' as const, dockerSocket: `${root}/run/docker.sock`, points }
-    const results = points.length === 0 ? [] : await this.#work(order, wish).catch(fail)
+    const results = points.length === 0 ? [] : await this.#runWorker(order, options).catch(fail)
     const outcomes: (Outcome | Failed)[] = []
-    for (const [at, draft] of drafts.entries()) {
+    for (const [at, prepared] of preparations.entries()) {
       const result =
-        'error' in draft ? draft : 'error' in results ? results : results[points.indexOf(draft.order)]!
-      outcomes.push(await this.#record(jobs[at]!, draft as Draft, { tookMs: 0, ...result }, triedAt, wish))
+        'error' in prepared
+          ? prepared
+          : 'error' in results
+            ? results
+            : results[points.indexOf(prepared.order)]!
+      outcomes.push(
+        await this.#record(jobs[at]!, prepared as Prepared, { tookMs: 0, ...result }, triedAt, options),
+      )
     }
     return outcomes
   }
 
-  /** `#work` ends when the data of an app is about to be deleted: a point of half of it would become the newest. */
-  #work(order: Order & { kind: 'points' }, { progress }: Wish): Promise<Results['points']> {
+  /** `#runWorker` ends when the data of an app is about to be deleted: a point of half of it would become the newest. */
+  #runWorker(order: Order & { kind: 'points' }, { progress }: Wish): Promise<Results['points']> {
     const { store } = this.#context
     const deleted = new AbortController()
-    const look = (): void => {
+    const abortIfDeleted = (): void => {
       if (order.points.some(({ app }) => store.apps()?.get(app)?.head.deletesData))
         deleted.abort(new UserError('an app is being deleted'))
     }
-    const unsubscribe = store.onChange(look)
-    look()
+    const unsubscribe = store.onChange(abortIfDeleted)
+    abortIfDeleted()
     return runWorker(this.#context, 'points', order, { progress, signal: deleted.signal }).finally(
       unsubscribe,
     )
@@ -141,10 +148,10 @@ export class Maker {
 
   async #record(
     job: Job,
-    draft: Draft,
+    prepared: Prepared,
     result: (Made | Failed) & { tookMs: number },
     triedAt: number,
-    wish: Wish,
+    options: Wish,
   ): Promise<Outcome | Failed> {
     const { records, log, signal, minuteMs } = this.#context
     const record = this.#recordOf(job.name)
@@ -169,14 +176,14 @@ export class Maker {
         await this.#places.ask(old.on, job.name, 'suspect').catch(() => {})
       return result
     }
-    const last = { ...draft.point, at: result.at }
-    const pauses = wish.isAtRest ? old.pauses : result.pauses
-    const tookMs = draft.isRoutine ? result.tookMs : 0
+    const last = { ...prepared.point, at: result.at }
+    const pauses = options.isAtRest ? old.pauses : result.pauses
+    const tookMs = prepared.isRoutine ? result.tookMs : 0
     const made = { last, parent: result.id, bytes: result.bytes, failures: 0, pauses, tookMs, triedAt }
     const sizes =
       result.sizes &&
       Object.fromEntries(
-        draft.keys.flatMap(key =>
+        prepared.keys.flatMap(key =>
           placeOf(key) in result.sizes! ? [[key, result.sizes![placeOf(key)]!]] : [],
         ),
       )
@@ -185,7 +192,7 @@ export class Maker {
       `home.${job.name}`,
       defined<HomeRecord>({ ...old, ...made, sizes, shrunk, deployedAt: job.revision.deployed?.at }),
     )
-    return { point: last, isComplete: draft.isComplete }
+    return { point: last, isComplete: prepared.isComplete }
   }
 
   /** Returns the app's record, if this machine has written it. A former home may still be at work. */
@@ -227,7 +234,7 @@ export class Maker {
     return (last?.number ?? 0) <= (this.#context.records.get(`keeper.${app}`)?.damage?.after ?? -1)
   }
 
-  async #draft(job: Job, { cause, isAtRest }: Wish): Promise<Draft> {
+  async #prepare(job: Job, { cause, isAtRest }: Wish): Promise<Prepared> {
     const { records, data, root } = this.#context
     const { name: app, head, revision } = job
     const old = await this.#claim(job)
@@ -240,7 +247,7 @@ export class Maker {
     const shared = await sharedPaths(data, app, [...paths.keys()])
     const references = sentImages(revision)
     const images = await saveImages(this.#context, app, references)
-    const { record, repository } = await this.#aim(app, old, cause !== 'timer')
+    const { record, repository } = await this.#chooseRepository(app, old, cause !== 'timer')
     const { on, isDirect, parent, generation, number = 0 } = record
     if (on?.id === record.home.id && !isDirect)
       notes.push('its backups are on its own disk, and would be lost with it')
@@ -265,9 +272,9 @@ export class Maker {
     return { order, point, keys: [...paths.keys()], isComplete, isRoutine }
   }
 
-  /** `#aim` returns the repository for the next point, and the record with its parent and number. */
-  async #aim(app: string, old: HomeRecord, isUrgent: boolean) {
-    const { on, full } = await this.#keeperOf(app, old, isUrgent)
+  /** `#chooseRepository` returns the repository for the next point, and the record with its parent and number. */
+  async #chooseRepository(app: string, old: HomeRecord, isUrgent: boolean) {
+    const { on, full } = await this.#backupMachineOf(app, old, isUrgent)
     const offsite = on.id === old.home.id ? writableOffsite(this.#context.records) : undefined
     const [place, isDirect] = [offsite === undefined ? on.id : `offsite ${offsite.since}`, offsite && true]
     const crowded =
@@ -289,8 +296,8 @@ export class Maker {
     }
   }
 
-  /** `#keeperOf` returns the backup machine: the user's, the present one, the other with the most room, or this. */
-  async #keeperOf(
+  /** `#backupMachineOf` returns the backup machine: the user's, the present one, the other with the most room, or this. */
+  async #backupMachineOf(
     app: string,
     record: HomeRecord,
     isUrgent: boolean,

@@ -20,8 +20,8 @@ interface Reading {
   point: Point
 }
 
-/** `Meter` reads restic's index, since `copy` does not say what it has stored. A failure costs one measurement, and no copy. */
-export class Meter {
+/** `UploadMeter` reads restic's index, since `copy` does not say what it has stored. A failure costs one measurement, and no copy. */
+export class UploadMeter {
   readonly #context: Context
   readonly #note: (app: string, uploads: UploadTally) => Promise<void>
   /** By app, the reading with which its measurement has begun. */

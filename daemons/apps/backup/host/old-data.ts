@@ -49,7 +49,7 @@ export class OldData {
   }
 
   /** Does the chores of each app's data. */
-  async tend(): Promise<void> {
+  async reconcile(): Promise<void> {
     const { store, records, minuteMs } = this.#context
     for (const app of await this.#replacement.apps()) {
       const isSound = (generation: number): boolean => {

@@ -9,7 +9,7 @@ import type { Backups, Watcher } from '../../world.ts'
 import type { Neighbours } from './context.ts'
 import { BackupRecords } from './records.ts'
 
-const LOOKS_PER_MINUTE = 6
+const POLLS_PER_MINUTE = 6
 const NO_EXTENSION = "its data is not backed up. Add backup to coreos.extensions in the machines' user-data"
 
 /** `openBackupParts` loads the code of backups once this machine has their extension, or is asked about them. */
@@ -27,7 +27,7 @@ export async function openBackupParts(
   }
   void (async () => {
     while (!signal.aborted && !(await isThere(tools.marker)))
-      await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)
+      await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)
     if (!signal.aborted) await (await load()).run()
   })()
   const answer: Route['answer'] = async exchange => await dispatch((await load()).routes, exchange)

@@ -22,7 +22,7 @@ import { PointReader } from './reader.ts'
 import { planReplay, type Replay } from './replay.ts'
 
 /** `logAt` is the time up to which the log of PostgreSQL is laid over the point. */
-type Amend = (head: Head, times: { pointAt: number; logAt?: number | undefined }) => Promise<Head>
+type ChangeHead = (head: Head, times: { pointAt: number; logAt?: number | undefined }) => Promise<Head>
 
 /** `machineNamed` returns a machine that is up. @throws UserError */
 export function machineNamed(view: FleetView, word: string): Home {
@@ -96,7 +96,7 @@ export class Planner {
   }
 
   /** @param amend has the last word on the head, just before it is written. It throws to write none */
-  async restore(name: string, request: TransferBody, amend?: Amend): Promise<TransferPlan> {
+  async restore(name: string, request: TransferBody, amend?: ChangeHead): Promise<TransferPlan> {
     const { records, fleet, store } = this.#context
     await this.#places.requireExtension()
     const [view, sites] = [await fleet.look(), await this.#places.sites()]

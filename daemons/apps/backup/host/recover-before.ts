@@ -23,7 +23,7 @@ import { keyLines, writeKeys } from './keys.ts'
 import { tryOffsite } from './offsite.ts'
 import { olderMachines } from './planner.ts'
 import { type Entry, planApps, todoOf } from './recover-plan.ts'
-import { type Call, openSource, type RecoveryState, type Source } from './recover-source.ts'
+import { openSource, type RecoverCall, type RecoveryState, type Source } from './recover-source.ts'
 import { beginApp, checkHomes, hasFailed, isRolling, portablePolicies, submitUnits } from './recover-steps.ts'
 import type { Engine } from './site-routes.ts'
 import { reasonOf } from './work.ts'
@@ -48,7 +48,7 @@ export async function recoverBefore(
     throw new Refusal(400, "--before must be a time in the past, by this machine's clock")
   const [kit, from, to] = [checkKit(request.kit), checkNewOffsite(request.from), checkNewOffsite(request.to)]
   requireNewPlace(kit, from, to)
-  const call: Call = { context, places, request: { kit, homes, isPlan, isTrial: false }, progress }
+  const call: RecoverCall = { context, places, request: { kit, homes, isPlan, isTrial: false }, progress }
   const [apps, sites] = [await allApps(context.store), await places.sites()]
   const resumed = await requireNewCluster(call, kit, apps)
   const [older] = olderMachines(sites)
@@ -100,7 +100,7 @@ export async function recoverBefore(
 
 /** `requireNewCluster` returns the state of an earlier call. A drill has run what the intruder may have planted. */
 async function requireNewCluster(
-  { context: { records, store } }: Call,
+  { context: { records, store } }: RecoverCall,
   kit: Kit,
   apps: readonly AppState[],
 ): Promise<RecoveryState | undefined> {
@@ -122,7 +122,7 @@ async function requireNewCluster(
 }
 
 async function clusterLines(
-  { context }: Call,
+  { context }: RecoverCall,
   { repository, point, manifest }: Source,
   resumed: RecoveryState | undefined,
 ): Promise<string[]> {
@@ -140,7 +140,7 @@ async function clusterLines(
 }
 
 async function writeCluster(
-  { context, progress }: Call,
+  { context, progress }: RecoverCall,
   { repository, point, manifest }: Source,
   recovery: RecoveryState,
 ): Promise<void> {

@@ -19,7 +19,7 @@ import { OFFSITE, olderThan, unreadableAt } from './catalogue.ts'
 import type { Context } from './context.ts'
 import type { Site } from './places.ts'
 import { machineNamed, roomiest, targetRefusals } from './planner.ts'
-import { beforeText, type Call, pointsBefore, type Source } from './recover-source.ts'
+import { beforeText, pointsBefore, type RecoverCall, type Source } from './recover-source.ts'
 import { reasonOf } from './work.ts'
 
 const FORGED = 'its backup names it wrongly, and was not made by a cluster'
@@ -42,7 +42,7 @@ export interface Entry extends Pick<Planned, 'head'> {
 
 /** `planApps` adds the notes, and the failures of the apps that it leaves out, to `body`. */
 export async function planApps(
-  call: Call,
+  call: RecoverCall,
   source: Source,
   wanted: ClusterManifest['apps'],
   apps: readonly AppState[],
@@ -88,7 +88,7 @@ export async function planApps(
 }
 
 async function planData(
-  { context, places, request }: Call,
+  { context, places, request }: RecoverCall,
   { kit, before }: Source,
   name: string,
   former: string | undefined,

@@ -21,8 +21,8 @@ import { reasonOf } from './work.ts'
 /** The default retention keeps fewer points of the cluster's keys, so each is tried. */
 const OLDER_TRIED_MAX = 100
 
-/** `Call` is one request of `recover`. */
-export interface Call {
+/** `RecoverCall` is one request of `recover`. */
+export interface RecoverCall {
   context: Context
   places: Places
   request: RecoverBody
@@ -30,7 +30,7 @@ export interface Call {
 }
 
 export type RecoveryState = NonNullable<Settings['recovery']>
-type Read = NonNullable<RecoveryState['read']>[string]
+type ReadBackup = NonNullable<RecoveryState['read']>[string]
 
 export interface Source {
   kit: Kit & { offsite: Offsite }
@@ -47,7 +47,7 @@ export interface Source {
 
 /** `openSource` reads the point of this number, or the newest. It passes over damaged ones. @throws UserError */
 export async function openSource(
-  { context, places, progress }: Call,
+  { context, places, progress }: RecoverCall,
   kit: Kit,
   number: number | undefined,
   before?: number,
@@ -119,12 +119,12 @@ export function beforeText(before: number | undefined): string {
  * with data has the restore that it awaits.
  */
 export async function staleApps(
-  { places, request }: Call,
+  { places, request }: RecoverCall,
   { kit, manifest }: Source,
-  drill: RecoveryState,
+  formerTrial: RecoveryState,
   apps: readonly AppState[],
-): Promise<Map<string, Read | undefined>> {
-  const stale = new Map<string, Read | undefined>()
+): Promise<Map<string, ReadBackup | undefined>> {
+  const stale = new Map<string, ReadBackup | undefined>()
   for (const { name, revision, isUndeployed } of manifest.apps) {
     const app = apps.find(one => one.name === name)
     if (app === undefined || isUndeployed) continue
@@ -136,10 +136,10 @@ export async function staleApps(
     }
     // A place that cannot be read fails the command: silence is no proof that it has nothing newer.
     const [newest] = (await (await places.offsite(kit.offsite, name, kit.password)).wholePoints()) ?? []
-    if (newest !== undefined && isStale(drill, name, app.head, request.isSequel ? undefined : newest))
+    if (newest !== undefined && isStale(formerTrial, name, app.head, request.isSequel ? undefined : newest))
       stale.set(
         name,
-        (app.head.transfer && drill.read?.[name]) || {
+        (app.head.transfer && formerTrial.read?.[name]) || {
           point: nameOf(newest),
           generation: (app.head.generation ?? 0) + 1,
         },

@@ -11,10 +11,13 @@ import type { Context } from './context.ts'
 import { getImage } from './images.ts'
 import { machineNamed } from './planner.ts'
 import { type Entry, isPinned } from './recover-plan.ts'
-import type { Call, Source } from './recover-source.ts'
+import type { RecoverCall, Source } from './recover-source.ts'
 
 /** `checkHomes` refuses a `--home` that names no app with data, or no machine. @throws UserError */
-export async function checkHomes({ context, request }: Call, { apps }: ClusterManifest): Promise<void> {
+export async function checkHomes(
+  { context, request }: RecoverCall,
+  { apps }: ClusterManifest,
+): Promise<void> {
   const view = await context.fleet.look()
   for (const [app, word] of Object.entries(request.homes)) {
     if (!apps.some(({ name, hasData }) => name === app && hasData))
@@ -47,7 +50,7 @@ export async function submitUnits({ root }: Context, units: readonly UnitBody[])
 
 /** `beginApp` writes the head that starts an app's roll-out. @throws UserError */
 export async function beginApp(
-  { context, progress }: Call,
+  { context, progress }: RecoverCall,
   { name, head, revision, wanted, point: given, index }: Entry,
   { repository, point }: Source,
 ): Promise<void> {

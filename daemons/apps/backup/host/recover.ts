@@ -49,18 +49,23 @@ export class Recovery {
     const [older] = olderMachines(sites)
     if (older !== undefined) throw new UserError(older)
     // The real cluster has gone on since a trial began, so the trial reads the place anew.
-    const drill = old?.isTrial || resumed?.isDetached ? resumed : undefined
-    const source = await openSource(call, kit, drill && !isSequel ? undefined : resumed?.point)
+    const formerTrial = old?.isTrial || resumed?.isDetached ? resumed : undefined
+    const source = await openSource(call, kit, formerTrial && !isSequel ? undefined : resumed?.point)
     const { manifest, point } = source
-    const hasKeys = resumed?.hasKeys === true && (drill === undefined || drill.point === point.number)
-    const stale = drill && (await staleApps(call, source, drill, apps))
+    const hasKeys =
+      resumed?.hasKeys === true && (formerTrial === undefined || formerTrial.point === point.number)
+    const stale = formerTrial && (await staleApps(call, source, formerTrial, apps))
     await checkHomes(call, manifest)
     const isDue = (name: string): boolean => {
       const head = apps.find(app => app.name === name)?.head
-      if (head === undefined) return drill !== undefined || (resumed?.left.includes(name) ?? true)
+      if (head === undefined) return formerTrial !== undefined || (resumed?.left.includes(name) ?? true)
       return (stale?.has(name) === true && head.transfer === undefined) || hasFailed(head)
     }
-    const notes = [...(isTrial ? [TRIAL] : []), ...source.notes, ...(drill ? goneNotes(manifest, apps) : [])]
+    const notes = [
+      ...(isTrial ? [TRIAL] : []),
+      ...source.notes,
+      ...(formerTrial ? goneNotes(manifest, apps) : []),
+    ]
     const body: RecoveryBody = { lines: [], notes, apps: [], failures: [], todo: [] }
     // The data of a drill must not go off-site, so the cluster stays a trial until that is replaced.
     if (!isTrial && manifest.apps.some(({ name, hasData }) => hasData && stale?.has(name)))
@@ -73,21 +78,24 @@ export class Recovery {
       sites,
       body,
     )
-    const fresh = `are those of ${timeText(point.at, Date.now())}${drill ? ", which replace the trial's" : ''}`
+    const fresh = `are those of ${timeText(point.at, Date.now())}${formerTrial ? ", which replace the trial's" : ''}`
     const keys = hasKeys ? 'are there already' : fresh
     body.lines = [`The cluster's keys, certificates and units ${keys}.`, ...entries.map(({ line }) => line)]
     if (!hasKeys)
       body.lines.push(...manifest.units.map(({ name, desiredState }) => `unit ${name}, ${desiredState}`))
-    body.todo = [...(body.isStillTrial ? [STILL_TRIAL] : []), ...todoOf(entries, manifest, drill ? apps : [])]
+    body.todo = [
+      ...(body.isStillTrial ? [STILL_TRIAL] : []),
+      ...todoOf(entries, manifest, formerTrial ? apps : []),
+    ]
     if (isPlan) return body
     const left = manifest.apps.filter(app => !app.isUndeployed && isDue(app.name)).map(({ name }) => name)
     // Any restore that succeeds from now on ends an app's staleness, also one of an older point by hand.
     const awaited = [...(stale ?? [])].flatMap(([name, one]) => (one ? [[name, one] as const] : []))
-    const read = { ...drill?.read, ...Object.fromEntries(awaited) }
-    const recovery = resumed && !drill ? resumed : { read, point: point.number, left, hasKeys }
+    const read = { ...formerTrial?.read, ...Object.fromEntries(awaited) }
+    const recovery = resumed && !formerTrial ? resumed : { read, point: point.number, left, hasKeys }
     await this.#takeOver(source, recovery, {
       isTrial: isTrial || body.isStillTrial === true,
-      isDrill: drill !== undefined,
+      followsTrial: formerTrial !== undefined,
     })
     for (const entry of entries)
       await beginApp(call, entry, source).then(
@@ -103,7 +111,7 @@ export class Recovery {
   async #takeOver(
     source: Source,
     recovery: RecoveryState,
-    { isTrial, isDrill }: { isTrial: boolean; isDrill: boolean },
+    { isTrial, followsTrial }: { isTrial: boolean; followsTrial: boolean },
   ): Promise<void> {
     const { records } = this.#context
     const { kit, repository, manifest } = source
@@ -111,7 +119,7 @@ export class Recovery {
     const isOwn =
       old?.password === kit.password &&
       old.recovery !== undefined &&
-      !isDrill &&
+      !followsTrial &&
       old.generation >= source.generation
     if (isOwn && isTrial)
       throw new UserError('this cluster has taken the backups over already', 'leave out --trial')
@@ -131,7 +139,7 @@ export class Recovery {
       password: kit.password,
       offsite: { ...kit.offsite, since: isOwn ? (present.offsite?.since ?? now) : now },
       ...(isTrial && { isTrial }),
-      ...(isDrill && !isTrial && { drill: endsOfDrill(records) }),
+      ...(followsTrial && !isTrial && { drill: endsOfDrill(records) }),
       generation,
       recovery,
     }))
@@ -147,7 +155,7 @@ export class Recovery {
     await writeKeys(this.#context, source.repository, source.point.id, manifest, {
       isTrial,
       hasKeys: recovery.hasKeys,
-      replaces: isDrill,
+      replaces: followsTrial,
     })
     if (!recovery.hasKeys) await submitUnits(this.#context, manifest.units)
     await records.change(settings => ({ ...settings, recovery: { ...settings.recovery!, hasKeys: true } }))

@@ -11,7 +11,7 @@ import { unlessAbsent } from '#lib/host/files.ts'
 import { runTool } from '#lib/host/run.ts'
 import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
-import { Holds } from './holds.ts'
+import { ReadHolds } from './holds.ts'
 import { BACKUPS_FOLDER, CLUSTER } from './places.ts'
 import type { Shelf } from './shelf.ts'
 import { reasonOf } from './work.ts'
@@ -32,14 +32,14 @@ export function retentionOf({ records, store }: Context, name: string): Retentio
 
 /** `Remover` asks `judge` before each removal, and acts in the same turn, so that no reader comes in between. */
 export class Remover {
-  readonly holds: Holds
+  readonly holds: ReadHolds
   readonly #context: Context
   readonly #shelf: Shelf
   #clockOffset = Date.now() - performance.now()
   #jumpedAt = Number.NEGATIVE_INFINITY
 
   constructor(context: Context, shelf: Shelf) {
-    this.holds = new Holds(context)
+    this.holds = new ReadHolds(context)
     this.#context = context
     this.#shelf = shelf
   }
@@ -56,14 +56,16 @@ export class Remover {
       offsite?.protection?.isAppendOnly === true &&
       `${access.env.RESTIC_REPOSITORY}`.startsWith(`${offsite.url}/`)
     for (const repository of repositories.filter(one => !isAppendOnly(one))) {
-      const look = async (): Promise<Removal> => ({
+      const describeRemoval = async (): Promise<Removal> => ({
         kind: 'expired',
         points: await repository.points(),
         retention: retentionOf(this.#context, name),
         hasClockJumped: this.#hasClockJumped(),
       })
       try {
-        const verdict = await this.#judged(name, look, points => repository.forget(points))
+        const verdict = await this.#removeIfAllowed(name, describeRemoval, points =>
+          repository.forget(points),
+        )
         if (verdict.kind !== 'remove') reasons.add(verdict.why)
       } catch (error) {
         reasons.add(reasonOf(error, this.#context))
@@ -75,13 +77,17 @@ export class Remover {
   /** Forgets all points, or the damaged ones, at a user's command. It returns their number. @throws UserError */
   async forget(name: string, repository: Repository, which: 'all' | 'damaged'): Promise<number> {
     let count = 0
-    const look = async (): Promise<Removal> => {
+    const describeRemoval = async (): Promise<Removal> => {
       const points = (await repository.points()).filter(({ isDamaged }) => which === 'all' || isDamaged)
       count = distinct(points).length
       return { kind: 'ordered', points }
     }
     requireDone(
-      await this.#judged(name, look, async points => void (count > 0 && (await repository.forget(points)))),
+      await this.#removeIfAllowed(
+        name,
+        describeRemoval,
+        async points => void (count > 0 && (await repository.forget(points))),
+      ),
     )
     return count
   }
@@ -89,7 +95,7 @@ export class Remover {
   /** Sets aside this machine's snapshots that cannot be read, at a user's command. restic cannot forget them. */
   async dropUnreadable(name: string, own: Repository): Promise<number> {
     let ids: string[] = []
-    const look = async (): Promise<Removal> => {
+    const describeRemoval = async (): Promise<Removal> => {
       ids = await own.unreadable()
       return { kind: 'ordered', points: ids.map(id => ({ id })) }
     }
@@ -98,7 +104,7 @@ export class Remover {
       for (const id of ids)
         await rename(`${this.#shelf.pathOf(name)}/snapshots/${id}`, `${this.#asideOf(name)}/${id}`)
     }
-    requireDone(await this.#judged(name, look, setAside))
+    requireDone(await this.#removeIfAllowed(name, describeRemoval, setAside))
     return ids.length
   }
 
@@ -109,13 +115,13 @@ export class Remover {
       wasThere = await this.#shelf.remove(name)
       await rm(this.#asideOf(name), { recursive: true, force: true })
     }
-    requireDone(await this.#judged(name, async () => ({ kind: 'ordered', points: [] }), remove))
+    requireDone(await this.#removeIfAllowed(name, async () => ({ kind: 'ordered', points: [] }), remove))
     return wasThere
   }
 
-  /** Deletes this machine's repository if another has all of it. `look` throws to keep it. */
-  handOver(name: string, look: () => Promise<HandedOver>): Promise<Verdict> {
-    return this.#judged(name, look, async () => void (await this.#shelf.remove(name)))
+  /** Deletes this machine's repository if another has all of it. `describeRemoval` throws to keep it. */
+  handOver(name: string, describeRemoval: () => Promise<HandedOver>): Promise<Verdict> {
+    return this.#removeIfAllowed(name, describeRemoval, async () => void (await this.#shelf.remove(name)))
   }
 
   /** Tags these snapshots as damaged. Each tag differs, since restic copies no snapshot that its target seems to have. */
@@ -140,7 +146,7 @@ export class Remover {
     packs: readonly string[],
     hasSource: boolean,
   ): Promise<Verdict> {
-    return this.#judged(
+    return this.#removeIfAllowed(
       name,
       async () => ({ kind: 'packs', count: packs.length, hasSource }),
       async () => {
@@ -159,7 +165,7 @@ export class Remover {
   }
 
   dropPacksKeptAside(name: string, areAllSound: boolean): Promise<Verdict> {
-    return this.#judged(
+    return this.#removeIfAllowed(
       name,
       async () => ({ kind: 'packs kept aside', areAllSound }),
       () => rm(this.#asideOf(name), { recursive: true, force: true }),
@@ -174,17 +180,17 @@ export class Remover {
   }
 
   #rewrite(name: string, work: () => Promise<void>): Promise<Verdict> {
-    return this.#judged(name, async () => ({ kind: 'rewrite' }), work)
+    return this.#removeIfAllowed(name, async () => ({ kind: 'rewrite' }), work)
   }
 
-  #judged(
+  #removeIfAllowed(
     name: string,
-    look: () => Promise<Removal>,
+    describeRemoval: () => Promise<Removal>,
     remove: (points: readonly Pick<Stored, 'id'>[]) => Promise<void>,
   ): Promise<Verdict> {
     const { records, store } = this.#context
     return this.holds.alone(name, async () => {
-      const removal = await look()
+      const removal = await describeRemoval()
       const isCurrent = records.isFresh && store.apps() !== undefined
       const verdict = judge(removal, {
         isRead: this.holds.isRead(name, removal.kind === 'ordered'),

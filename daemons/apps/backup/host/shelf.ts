@@ -25,7 +25,7 @@ const FILE =
   /^\/v1\/repositories(\/(?:cluster|apps\/[a-z0-9][\w-]*(?:\.app)?)\/(?:config|(data|index|keys|locks|snapshots)\/(?:[0-9a-f]{64})?))$/
 const GREETING = /^(Data directory|Authentication|Private repositories|start server)/
 const START_MS_MAX = 60_000
-const START_LOOK_MS = 100
+const START_POLL_MS = 100
 const IDLE_MS = 60_000
 const NO_ROOM = 507
 
@@ -138,14 +138,14 @@ export class Shelf {
       if (this.#server === own) this.#server = undefined
     }
     server.on('error', onEnd).on('exit', onEnd)
-    for (let waitedMs = 0; !(await isThere(this.#socket())); waitedMs += START_LOOK_MS) {
+    for (let waitedMs = 0; !(await isThere(this.#socket())); waitedMs += START_POLL_MS) {
       if (waitedMs > START_MS_MAX) server.kill('SIGKILL')
       if (hasEnded)
         throw new UserError(
           'restic-rest-server does not start',
           `see fleetctl ssh ${thisMachine()} journalctl -u appd`,
         )
-      await pause(START_LOOK_MS)
+      await pause(START_POLL_MS)
     }
     return server
   }

@@ -17,10 +17,10 @@ import type { PointName } from '../follow/files.ts'
 import { sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
 import { deleteDamagedHere, deleteHere } from './deletion.ts'
-import { Unsound } from './handover.ts'
+import { DamageFound } from './handover.ts'
 import { jobOf } from './jobs.ts'
 import type { Keeper } from './keeper.ts'
-import type { Logs } from './logs.ts'
+import type { LogReceiver } from './log-receiver.ts'
 import type { Maker } from './maker.ts'
 import type { OldData } from './old-data.ts'
 import { CLUSTER, type Places, type SiteFacts } from './places.ts'
@@ -31,7 +31,7 @@ import type { Transfers } from './transfers.ts'
 
 /** A machine's copy of the records may be a moment behind that of the one who asks. */
 const CATCH_UP_MS_MAX = 30_000
-const CATCH_UP_LOOK_MS = 50
+const CATCH_UP_POLL_MS = 50
 
 export interface Engine {
   context: Context
@@ -44,7 +44,7 @@ export interface Engine {
   transfers: Transfers
   replacement: Replacement
   oldData?: OldData
-  logs?: Logs
+  logs?: LogReceiver
 }
 
 /** `posted` returns a route that takes JSON and answers in lines. A `*` in its path is an app's name. */
@@ -71,10 +71,10 @@ export function posted<Body>(
 
 /** `caughtUp` waits until this machine has heard what another has written. @throws UserError */
 export async function caughtUp({ machine, signal }: Context, hasHeard: () => boolean): Promise<void> {
-  for (let waitedMs = 0; !hasHeard(); waitedMs += CATCH_UP_LOOK_MS) {
+  for (let waitedMs = 0; !hasHeard(); waitedMs += CATCH_UP_POLL_MS) {
     if (waitedMs > CATCH_UP_MS_MAX || signal.aborted)
       throw new UserError(`${machine.name} has no news from etcd`)
-    await clock.sleep(CATCH_UP_LOOK_MS, signal)
+    await clock.sleep(CATCH_UP_POLL_MS, signal)
   }
 }
 
@@ -124,7 +124,7 @@ export function siteRoutes(engine: Engine): Route[] {
       if (machine === undefined) throw new Refusal(409, 'that machine is not up')
       return await keeper.collect(name, machine, isKept === true).catch(error => {
         // The former machine's repository is one to heal from.
-        if (error instanceof Unsound) tester.suspect(name)
+        if (error instanceof DamageFound) tester.suspect(name)
         throw error
       })
     }),

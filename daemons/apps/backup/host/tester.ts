@@ -28,12 +28,12 @@ const TEST_DAYS = 7
 /** Beyond its start period, a service gets this long to recover its data and pass. */
 const PASS_MINUTES_MAX = 10
 /** A container without a check must run for so many looks. */
-const STEADY_LOOKS = 10
-const LOOKS_PER_MINUTE = 60
+const STEADY_POLLS = 10
+const POLLS_PER_MINUTE = 60
 /** A user's test waits this long for other readers, who keep it from healing. */
 const READERS_MINUTES_MAX = 2
 
-function aloneAdvice(app: string, { number }: Stored): string {
+function withoutLogAdvice(app: string, { number }: Stored): string {
   return `fleetctl restore ${app} ${number} restores the backup without the log`
 }
 
@@ -46,7 +46,7 @@ export class Tester {
   readonly #turns = new Turns()
   /** The apps of which a point has failed to be read. */
   readonly #suspects = new Set<string>()
-  #isSwept = false
+  #areLeftoversRemoved = false
 
   constructor(context: Context, keeper: Keeper, scratch: Scratch, logs?: LogStore) {
     this.#context = context
@@ -58,7 +58,7 @@ export class Tester {
   async look(): Promise<void> {
     const dayMs = DAY_MINUTES * this.#context.minuteMs
     const isPast = (at: number, days: number): boolean => Math.abs(Date.now() - at) >= days * dayMs
-    if (!this.#isSwept) await this.#turns.take(() => this.#sweep())
+    if (!this.#areLeftoversRemoved) await this.#turns.take(() => this.#removeLeftovers())
     for (const app of this.#keeper.apps()) {
       // A restore needs the disk more, and nothing could be healed under it.
       const isBusy = this.#keeper.remover.holds.isRead(app)
@@ -87,8 +87,8 @@ export class Tester {
   test(app: string, progress: Progress): Promise<void> {
     const { minuteMs, signal } = this.#context
     return this.#using(app, async () => {
-      for (let looks = READERS_MINUTES_MAX * LOOKS_PER_MINUTE; looks > 0 && this.#mustWait(app); looks--)
-        await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)
+      for (let polls = READERS_MINUTES_MAX * POLLS_PER_MINUTE; polls > 0 && this.#mustWait(app); polls--)
+        await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)
       if (await this.#test(app, progress)) return
       progress('checking the repositories')
       await this.#check(app, 'all')
@@ -114,14 +114,14 @@ export class Tester {
   async #check(app: string, scope: Scope): Promise<void> {
     const keeper = this.#keeper
     const { damage: old } = keeper.recordOf(app)
-    const order = {
+    const request = {
       name: app,
       repositories: await keeper.repositoriesOf(app),
       others: () => keeper.othersOf(app),
       scope,
     }
     const damage = await checkAll(this.#context, keeper.remover, {
-      ...order,
+      ...request,
       old,
       postpone: () => this.suspect(app),
       newest: () => this.#newest(app),
@@ -152,7 +152,7 @@ export class Tester {
         await this.#tryServices(unpacked, { repository: repository!, point }, test, progress)
         if (logAt !== undefined) test.logAt = logAt
         if (logAt !== undefined && test.hasFailed)
-          test.why += `. PostgreSQL's log was replayed; ${aloneAdvice(app, point)}`
+          test.why += `. PostgreSQL's log was replayed; ${withoutLogAdvice(app, point)}`
       } else test.why = `${machine.name} has no room to unpack it, so it is only checked`
     } catch (error) {
       Object.assign(test, { hasFailed: true, why: reasonOf(error, this.#context) })
@@ -175,7 +175,7 @@ export class Tester {
       return this.#logs && (await replayHere(this.#logs, app, point, { paths, mounts: mountsOf(revision) }))
     } catch (error) {
       const why = `PostgreSQL's log cannot be laid over the backup: ${reasonOf(error, this.#context)}`
-      throw new UserError(why, aloneAdvice(app, point))
+      throw new UserError(why, withoutLogAdvice(app, point))
     }
   }
 
@@ -231,7 +231,7 @@ export class Tester {
   async #untilPassed(name: string, { readyPorts, arePortsOptional, startPeriodMs }: Service): Promise<void> {
     const { root, docker, minuteMs, signal } = this.#context
     const endAt = performance.now() + startPeriodMs + PASS_MINUTES_MAX * minuteMs
-    for (let steady = 0; ; await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)) {
+    for (let steady = 0; ; await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)) {
       signal.throwIfAborted()
       const details = await docker.inspectContainer(name)
       const verdict = verdictOf(details?.State)
@@ -241,7 +241,7 @@ export class Tester {
       const open = verdict === 'runs' ? await new Inside(root, details!).ports() : []
       const serves =
         readyPorts.length === 0 || arePortsOptional || readyPorts.some(port => open.includes(`${port}`))
-      if (verdict === 'healthy' || (verdict === 'runs' && serves && ++steady >= STEADY_LOOKS)) return
+      if (verdict === 'healthy' || (verdict === 'runs' && serves && ++steady >= STEADY_POLLS)) return
       // The output of the check may have the app's secrets.
       if (performance.now() > endAt)
         throw new UserError(
@@ -250,12 +250,12 @@ export class Tester {
     }
   }
 
-  async #sweep(): Promise<void> {
+  async #removeLeftovers(): Promise<void> {
     const { docker } = this.#context
     if (await docker.isRunning())
       for (const { Id } of await docker.listContainers(TRIAL_LABEL))
         await docker.removeContainer(Id, { anonymous: true })
     await this.#scratch.sweep()
-    this.#isSwept = true
+    this.#areLeftoversRemoved = true
   }
 }

@@ -26,7 +26,7 @@ import { reasonOf, runWorker } from './work.ts'
 
 /** fleet may call a unit gone a moment before Docker has ended its container. */
 const ENDING_MINUTES_MAX = 2
-const LOOKS_PER_MINUTE = 120
+const POLLS_PER_MINUTE = 120
 
 interface Result {
   made: string[]
@@ -214,13 +214,13 @@ export class Transfers {
 
   async #untilEnded(app: string): Promise<void> {
     const { machine, minuteMs, signal } = this.#context
-    for (let looks = 0; (await this.#writers(app)).length > 0; looks++) {
-      if (looks >= ENDING_MINUTES_MAX * LOOKS_PER_MINUTE || signal.aborted)
+    for (let polls = 0; (await this.#writers(app)).length > 0; polls++) {
+      if (polls >= ENDING_MINUTES_MAX * POLLS_PER_MINUTE || signal.aborted)
         throw new UserError(
           `a container of ${app} still runs on ${machine.name}`,
           'end it, and run the command again',
         )
-      await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)
+      await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)
     }
   }
 

@@ -12,7 +12,7 @@ export { Turns } from '#lib/turns.ts'
 /** It is in memory, and only root can enter. No app's name begins with a dot. */
 export const RUN_FOLDER = '/run/apps/.backup'
 const PROGRESS_MS = 10_000
-const LOOKS_PER_MINUTE = 12
+const POLLS_PER_MINUTE = 12
 
 /** `runWorker` has `orlop-backup` carry out an order. Two calls with one name must not overlap. */
 export async function runWorker<Kind extends Order['kind']>(
@@ -56,10 +56,10 @@ export function reasonOf(error: unknown, { log }: Pick<Context, 'log'>): string 
 }
 
 /** `repeat` does some work several times a minute until the daemon ends, and logs each new failure once. */
-export async function repeat(context: Context, look: () => Promise<void>): Promise<void> {
+export async function repeat(context: Context, task: () => Promise<void>): Promise<void> {
   const { minuteMs, log, signal } = context
-  for (let told = ''; !signal.aborted; await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)) {
-    const line = await look().then(
+  for (let told = ''; !signal.aborted; await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)) {
+    const line = await task().then(
       () => '',
       error => (signal.aborted ? '' : reasonOf(error, context)),
     )

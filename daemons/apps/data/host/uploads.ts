@@ -10,7 +10,7 @@ import { isThere, namesIn, unlessAbsent } from '#lib/host/files.ts'
 const AGE_MS_MAX = 24 * 3_600_000
 /** etcd and the journal share the disk, so an upload never takes its last bytes. */
 const FREE_BYTES_MIN = 256 << 20
-const LOOK_BYTES = 16 << 20
+const ROOM_CHECK_BYTES = 16 << 20
 const ID = /^[0-9a-f]{32}$/
 
 /** `Uploads` keeps archives on this machine's disk until the home has unpacked them. */
@@ -64,9 +64,9 @@ export class Uploads {
   }
 
   async *#copied(body: AsyncIterable<Uint8Array>, write: (chunk: Uint8Array) => Promise<void>) {
-    let unchecked = LOOK_BYTES
+    let unchecked = ROOM_CHECK_BYTES
     for await (const chunk of body) {
-      if (unchecked >= LOOK_BYTES) {
+      if (unchecked >= ROOM_CHECK_BYTES) {
         const { bavail, bsize } = await statfs(this.#folder)
         if (bavail * bsize < FREE_BYTES_MIN)
           throw new UserError(`${this.#machine} has no room for the archive`, 'free some space there')

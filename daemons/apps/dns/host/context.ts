@@ -15,7 +15,7 @@ export interface DnsPlace {
   port: number
 }
 
-export interface Neighbours {
+export interface Dependencies {
   machineId: string
   keys: KeyStore
   store: AppStore
@@ -25,7 +25,7 @@ export interface Neighbours {
   hasProxy(machineId: string): boolean
 }
 
-export interface Context extends Neighbours {
+export interface Context extends Dependencies {
   place: DnsPlace
   minuteMs: number
   /** The watched copy of the keys. */

@@ -6,7 +6,7 @@ import { addressesOf } from '../health.ts'
 import type { Stored } from '../status.ts'
 import type { Context } from './context.ts'
 
-const LOOK_MS = 50
+const POLL_MS = 50
 const COPY_MS_MAX = 20_000
 
 /** `untilRead` returns when the watched copies are there, and also fit `isSo`. @throws StoreAway */
@@ -18,7 +18,7 @@ export async function untilRead(
   for (
     const endAt = clock.now() + COPY_MS_MAX;
     !folder.isFresh || isTrial() === undefined || !isSo();
-    await clock.sleep(LOOK_MS)
+    await clock.sleep(POLL_MS)
   )
     if (clock.now() > endAt) throw new StoreAway('etcd does not answer')
 }

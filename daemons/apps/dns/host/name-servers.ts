@@ -12,7 +12,7 @@ const QUERY = { timeout: 3_000, tries: 2 }
 const WAIT_MINUTES_MAX = 6
 /** Where port 53 is closed to the outside, nothing can be seen, and the CA is asked after this time. */
 const BLIND_MINUTES = 2
-const LOOKS_PER_MINUTE = 12
+const POLLS_PER_MINUTE = 12
 /** The CA asks from several continents, and reaches other copies of an anycast server than this machine does. */
 const MARGIN_MINUTES = 1 / 6
 const ABSENT = ['ENOTFOUND', 'ENODATA']
@@ -48,7 +48,7 @@ export async function untilServed(
   challenge: Challenge,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const beganAt = clock.now(); !signal.aborted; await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)) {
+  for (const beganAt = clock.now(); !signal.aborted; await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)) {
     const states = await Promise.all(zone.nameServers.map(server => stateAt(place, server, challenge)))
     const minutes = (clock.now() - beganAt) / minuteMs
     const lacking = zone.nameServers.filter((_, at) => states[at] === 'lacks')

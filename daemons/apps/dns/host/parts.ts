@@ -20,7 +20,7 @@ import {
 import { isDnsName, wantedOf } from '../round.ts'
 import { dnsOf, isSettling, type Stored } from '../status.ts'
 import { awaitedInDns } from '../withdrawal.ts'
-import type { Context, DnsPlace, Neighbours } from './context.ts'
+import type { Context, Dependencies, DnsPlace } from './context.ts'
 import { untilRead } from './keys.ts'
 
 /** An order waits no longer for the records of its host. */
@@ -32,7 +32,7 @@ const DECODERS = new Map<string, (text: string) => Stored[keyof Stored] | undefi
 ])
 const MACHINES_PLACE: DnsPlace = { webOf: host => ({ host, port: 80 }), port: 53 }
 
-interface Around {
+interface Options {
   roundMs: number
   dns?: DnsPlace | undefined
   log(line: string): void
@@ -40,22 +40,22 @@ interface Around {
 
 /** `openDns` only watches the keys until a token is set, and loads no provider's code before. */
 export function openDns(
-  neighbours: Neighbours,
-  around: Around,
+  neighbours: Dependencies,
+  around: Options,
   signal: AbortSignal,
 ): Dns & Watcher & { routes: Route[] } {
   const { keys, store } = neighbours
   const listeners = new Set<() => void>()
-  const follower = new Switch(signal, async until => {
-    const { Follower } = await import('./follower.ts')
-    await new Follower(context).run(until)
+  const reconciler = new Switch(signal, async until => {
+    const { DnsReconciler } = await import('./reconciler.ts')
+    await new DnsReconciler(context).run(until)
   })
   const folder: Context['folder'] = new KeyFolder(DNS_KEY, {
     ...{ keys, clock },
     decode: (text, name) =>
       name.startsWith(CHALLENGE_PREFIX) ? decodeChallenge(text) : DECODERS.get(name)?.(text),
     onChange() {
-      follower.set(folder.values.has('settings'))
+      reconciler.set(folder.values.has('settings'))
       for (const listener of [...listeners]) listener()
     },
   })

@@ -40,8 +40,8 @@ const PASSES_MAX = 5
 const NAMES_AT_ONCE_MAX = 100
 const ZONES_AT_ONCE_MAX = 8
 
-/** `Sight` is the cluster at one moment. */
-export interface Sight extends Pick<Scene, 'wanted' | 'named' | 'seesAllRoutes' | 'verdicts'> {
+/** `ClusterView` is the cluster at one moment. */
+export interface ClusterView extends Pick<Scene, 'wanted' | 'named' | 'seesAllRoutes' | 'verdicts'> {
   account: Account
   settingsIndex: number
   /** It changes with each deploy. The user may have edited the zone just before. */
@@ -61,13 +61,13 @@ interface Round {
 export class Writer {
   readonly #context: Context
   readonly #lease: Lease
-  readonly #see: () => Sight
+  readonly #see: () => ClusterView
   readonly #signal: AbortSignal
   readonly #copies = new Map<string, ZoneCopy>()
   #zones: Zone[] | undefined
   #last = { names: '', verdicts: '', stateIndex: 0, roundAt: 0, comparedAt: 0 }
 
-  constructor(context: Context, lease: Lease, see: () => Sight, signal: AbortSignal) {
+  constructor(context: Context, lease: Lease, see: () => ClusterView, signal: AbortSignal) {
     this.#context = context
     this.#lease = lease
     this.#see = see
@@ -77,9 +77,9 @@ export class Writer {
   /** Is `idle` if nothing was due, and `unreached` if the provider has not answered. */
   async round(): Promise<'idle' | 'done' | 'unreached'> {
     const { keys, folder, minuteMs, log } = this.#context
-    const [sight, last, at] = [this.#see(), this.#last, clock.now()]
-    const names = JSON.stringify([[...sight.wanted], sight.revisions, sight.settingsIndex])
-    const verdicts = JSON.stringify([...sight.verdicts])
+    const [cluster, last, at] = [this.#see(), this.#last, clock.now()]
+    const names = JSON.stringify([[...cluster.wanted], cluster.revisions, cluster.settingsIndex])
+    const verdicts = JSON.stringify([...cluster.verdicts])
     const isSame =
       names === last.names &&
       verdicts === last.verdicts &&
@@ -98,14 +98,14 @@ export class Writer {
       this.#forget()
       last.comparedAt = at
     }
-    const { settingsIndex } = sight
+    const { settingsIndex } = cluster
     const failures = read.settingsIndex === settingsIndex ? read.failures : {}
     // A name whose addition is refused, as for the zone's quota, must still lose a dead machine at once.
-    const isUrgent = (scope: string): boolean => verdicts !== last.verdicts && sight.wanted.has(scope)
+    const isUrgent = (scope: string): boolean => verdicts !== last.verdicts && cluster.wanted.has(scope)
     const paused = new Set(
       Object.keys(failures).filter(one => isPaused(failures[one], Date.now()) && !isUrgent(one)),
     )
-    using provider = openProvider(sight.account, this.#signal)
+    using provider = openProvider(cluster.account, this.#signal)
     const errors = new Map<string, ProviderError>()
     const waits = (scope: string): boolean =>
       [scope, EVERYTHING].some(one => paused.has(one) || errors.has(one))

@@ -40,7 +40,7 @@ export interface PullOptions {
   downloads?: string
 }
 
-interface Way {
+interface PullMethod {
   /** Gives each event of a pull to `onEvent`, and returns Docker's words if the pull fails. */
   run(onEvent: (event: PullEvent) => void, signal: AbortSignal): Promise<string | undefined>
   countsBytes: boolean
@@ -57,7 +57,7 @@ interface Way {
 export async function pullImage(reference: string, options: PullOptions): Promise<string> {
   const { docker, command, login, signal } = options
   const downloads = options.downloads ?? downloadsOf(await docker.info())
-  const pull = (way: Way) => retrying(reference, way, downloads, options)
+  const pull = (way: PullMethod) => retrying(reference, way, downloads, options)
   try {
     return await pull(byApi(docker, reference, login))
   } catch (error) {
@@ -74,7 +74,7 @@ export async function pullImage(reference: string, options: PullOptions): Promis
 /** Docker waits for ever on a connection that has gone silent. A new try opens another. */
 async function retrying(
   reference: string,
-  way: Way,
+  way: PullMethod,
   downloads: string | undefined,
   options: PullOptions,
 ): Promise<string> {
@@ -96,7 +96,7 @@ async function retrying(
 
 async function follow(
   reference: string,
-  way: Way,
+  way: PullMethod,
   downloads: string | undefined,
   { progress, signal, clock = systemClock }: PullOptions,
 ): Promise<{ kind: 'pulled'; digest: string } | { kind: 'stalled'; at: string }> {
@@ -159,8 +159,8 @@ async function bytesIn(folder: string): Promise<number> {
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
 }
 
-function byApi(docker: Docker, reference: string, login: LoginBody | undefined): Way {
-  const run: Way['run'] = async (onEvent, signal) => {
+function byApi(docker: Docker, reference: string, login: LoginBody | undefined): PullMethod {
+  const run: PullMethod['run'] = async (onEvent, signal) => {
     for await (const event of docker.pull(reference, login, signal)) {
       if (event.error !== undefined) return login ? withoutPassword(event.error, login) : event.error
       onEvent(event)
@@ -170,8 +170,8 @@ function byApi(docker: Docker, reference: string, login: LoginBody | undefined):
   return { run, countsBytes: true, username: login?.username }
 }
 
-function byCommand([program, ...words]: readonly string[], reference: string): Way {
-  const run: Way['run'] = (onEvent, signal) => {
+function byCommand([program, ...words]: readonly string[], reference: string): PullMethod {
+  const run: PullMethod['run'] = (onEvent, signal) => {
     const child = spawn(program!, [...words, 'pull', '--', reference], {
       stdio: ['ignore', 'pipe', 'pipe'],
       killSignal: 'SIGKILL',

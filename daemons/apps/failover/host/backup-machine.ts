@@ -43,7 +43,8 @@ export async function openStandby(
     knownApp: () => store.apps()?.get(app),
     bootOf: async id => await keys.bootOf(await fleetPrefix(), id),
     facts: (state, isLate) => factsOf(context, keys, state, isLate),
-    trial: async (state, lease) => await (await import('./trial.ts')).tryFailover(context, state, lease),
+    preflight: async (state, lease) =>
+      await (await import('./preflight.ts')).tryFailover(context, state, lease),
     report: readiness => keys.report(app, readiness),
   })
 }

@@ -25,7 +25,7 @@ export class Failovers {
     this.#keys = new FailoverKeys(context.keys, context.minuteMs)
     for (const app of fenced) this.#openHome(app)
     void this.#keys.run(context.signal)
-    void repeat(context, () => this.#look())
+    void repeat(context, () => this.#reconcile())
   }
 
   /** Returns undefined for an app that this machine does not fence. */
@@ -47,8 +47,8 @@ export class Failovers {
     return policyOf(this.#context.records.get('settings'), app).failoverMs ?? 0
   }
 
-  /** `#look` begins and ends the parts. */
-  async #look(): Promise<void> {
+  /** `#reconcile` begins and ends the parts. */
+  async #reconcile(): Promise<void> {
     const { store, machine } = this.#context
     const apps = store.apps()
     if (apps === undefined || !this.#keys.isFresh) return

@@ -18,7 +18,7 @@ const UNIT = 'orlop-fence.service'
 /** The fence notes the uptime each second. A busy machine may keep it from that for a while. */
 const ALIVE_CENTISECONDS_MAX = 3_000
 const START_MS_MAX = 30_000
-const START_LOOK_MS = 100
+const START_POLL_MS = 100
 
 /** `Moment` has the two clocks of the fence: the uptime in hundredths of a second, and the real-time clock in seconds. */
 interface Moment {
@@ -93,7 +93,7 @@ export class SystemFence implements Fence<Moment> {
     if (!(await isThere(this.#path('containers')))) await this.list()
     if (await this.#isAlive()) return
     await runTool('systemctl', ['start', UNIT])
-    for (const endAt = clock.now() + START_MS_MAX; !(await this.#isAlive()); await clock.sleep(START_LOOK_MS))
+    for (const endAt = clock.now() + START_MS_MAX; !(await this.#isAlive()); await clock.sleep(START_POLL_MS))
       if (clock.now() > endAt) throw new UserError(`${UNIT} does not run`, 'see its journal')
   }
 

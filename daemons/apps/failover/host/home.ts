@@ -13,9 +13,9 @@ import type { FailoverContext } from './context.ts'
 import type { SystemFence } from './fence.ts'
 
 const GRANT_MS_MAX = 20_000
-const LOOKS_PER_MINUTE = 60
+const POLLS_PER_MINUTE = 60
 /** A container that waits for a lease says so after this many looks, and at each further minute. */
-const QUIET_LOOKS = 5
+const QUIET_POLLS = 5
 
 /** `FencedHome` is this machine as the home of one app that fails over, or as its former home. */
 export class FencedHome {
@@ -53,27 +53,27 @@ export class FencedHome {
       if (wasFormer !== this.#isFormer()) this.#holder.wake()
       wasFormer = this.#isFormer()
     })
-    const tend = async (): Promise<void> => {
+    const keepReconciling = async (): Promise<void> => {
       for (let before = ''; !signal.aborted; await clock.sleep(minuteMs, signal)) {
-        const trouble = await this.#tend().then(() => '', this.#shared.reasonOf)
+        const trouble = await this.#reconcile().then(() => '', this.#shared.reasonOf)
         if (trouble !== '' && before === '' && !signal.aborted)
           this.#shared.log(`its containers cannot be read, so their last list and memory count: ${trouble}`)
         before = trouble
       }
     }
-    await Promise.all([this.#holder.run(signal), tend()]).finally(unsubscribe)
+    await Promise.all([this.#holder.run(signal), keepReconciling()]).finally(unsubscribe)
   }
 
   /** Returns when a container may start. Only the stop of its unit ends the wait, as it does that for an image. */
   async untilPermitted(progress: (line: string) => void, signal: AbortSignal): Promise<void> {
     const { minuteMs } = this.#context
-    for (let looks = 0; this.fence.record !== undefined && !(await this.fence.isPermitted()); looks++) {
-      if (looks === 0) this.#holder.wake()
-      if (looks % LOOKS_PER_MINUTE === QUIET_LOOKS)
+    for (let polls = 0; this.fence.record !== undefined && !(await this.fence.isPermitted()); polls++) {
+      if (polls === 0) this.#holder.wake()
+      if (polls % POLLS_PER_MINUTE === QUIET_POLLS)
         progress(
           `waiting for a lease, since ${this.#app} may have failed over. If it has not, sudo appctl unfence ${this.#app} starts it`,
         )
-      await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)
+      await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)
       signal.throwIfAborted()
     }
   }
@@ -120,7 +120,7 @@ export class FencedHome {
     }
   }
 
-  async #tend(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const { root, docker } = this.#context
     if (this.fence.record === undefined) return
     if (this.#isFormer()) return await this.fence.rest()

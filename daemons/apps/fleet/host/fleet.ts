@@ -220,13 +220,13 @@ export class LocalFleet implements Fleet {
     const all = [...names]
     for (let from = 0; from < all.length; from += BULK_NAMES_MAX) {
       const part = all.slice(from, from + BULK_NAMES_MAX)
-      const look = await this.#api.ask<Partial<LookBody>>('POST', '/bulk/get', { names: part })
+      const bulk = await this.#api.ask<Partial<LookBody>>('POST', '/bulk/get', { names: part })
       for (const name of part) {
         units.delete(name)
         states.delete(name)
       }
-      for (const unit of look.units ?? []) units.set(unit.name, wholeUnit(unit))
-      for (const [name, own] of Map.groupBy(look.states ?? [], (state: UnitStateBody) => state.name))
+      for (const unit of bulk.units ?? []) units.set(unit.name, wholeUnit(unit))
+      for (const [name, own] of Map.groupBy(bulk.states ?? [], (state: UnitStateBody) => state.name))
         states.set(name, own)
     }
     const { containers, unreachable } = this.#options

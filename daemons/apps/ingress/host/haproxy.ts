@@ -15,7 +15,7 @@ import { commandsBetween, needsReload } from '../live.ts'
 
 const ANSWER_MS_MAX = 60_000
 const DEAF_MS_MAX = 30_000
-const LOOK_MS = 200
+const POLL_MS = 200
 const REASON_LENGTH_MAX = 300
 const NAME = 'haproxy.cfg'
 
@@ -142,7 +142,7 @@ export class HAProxy {
    * connections meanwhile. It must not be taken for dead then, since its own ports would look held by another program.
    */
   async #ask(command: string): Promise<string | undefined> {
-    for (const endAt = performance.now() + DEAF_MS_MAX; ; await pause(LOOK_MS)) {
+    for (const endAt = performance.now() + DEAF_MS_MAX; ; await pause(POLL_MS)) {
       const socket = connect({ path: this.#place.master, timeout: ANSWER_MS_MAX })
       socket.on('timeout', () => socket.destroy(new Error('it is silent'))).end(`${command}\n`)
       try {

@@ -82,7 +82,7 @@ export class Ingress {
       onChange,
       decode: text => decodeRecord(text, NO_PROXY),
     })
-    this.absences = openAbsences(keys, clock, () => this.#lookAround())
+    this.absences = openAbsences(keys, clock, () => this.#poll())
     const ask = (request: Request) => askAuthority(request, `${root}/run/acme`, place, dns)
     const readiness = dns?.readiness
     this.#certificates = new Certificates({ keys, clock, log, onChange, ask, readiness, now: Date.now })
@@ -123,7 +123,7 @@ export class Ingress {
   async run(signal: AbortSignal): Promise<void> {
     const [serving, renewing] = this.#wakeups
     const end = this.#options.store.onChange(() => serving.request())
-    const leave = this.#options.fleet.onChange?.(() => this.#lookAround())
+    const leave = this.#options.fleet.onChange?.(() => this.#poll())
     await Promise.all([
       this.absences.run(signal),
       this.#reports.run(signal),
@@ -136,7 +136,7 @@ export class Ingress {
     leave?.()
   }
 
-  #lookAround(): void {
+  #poll(): void {
     const { machineId, store, fleet } = this.#options
     const [apps, view] = [store.apps(), fleet.view()]
     if (apps === undefined || view === undefined) return
@@ -177,7 +177,7 @@ export class Ingress {
     const { machineId, clock, log } = this.#options
     const wants = this.#wants()
     if (wants === undefined || this.#isStopped) return
-    this.#lookAround()
+    this.#poll()
     const { orders, account } = this.#certificates
     const pems = [...wants.hosts].flatMap(([host, source]) => {
       const pem = 'pem' in source ? source.pem : orders.get(host)?.pem

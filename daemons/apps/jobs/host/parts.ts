@@ -9,7 +9,7 @@ import { Scheduler } from '../scheduler.ts'
 import { JobStore } from '../store.ts'
 import { jobRoutes } from './routes.ts'
 
-interface Neighbours {
+interface Dependencies {
   machine: Home
   keys: KeyStore
   store: AppStore
@@ -21,14 +21,14 @@ interface Neighbours {
 
 /** `openJobs` joins the records of jobs with their routes and the scheduler. */
 export function openJobs(
-  neighbours: Neighbours,
+  dependencies: Dependencies,
   signal: AbortSignal,
 ): Jobs & { routes: Route[]; schedule(isLeading: () => boolean): Promise<void> } {
-  const jobs = new JobStore({ keys: neighbours.keys, clock, signal })
+  const jobs = new JobStore({ keys: dependencies.keys, clock, signal })
   return {
-    routes: jobRoutes({ ...neighbours, jobs }),
+    routes: jobRoutes({ ...dependencies, jobs }),
     schedule: isLeading =>
-      new Scheduler({ ...neighbours, jobs, isLeading, clock, now: Date.now }).run(signal),
+      new Scheduler({ ...dependencies, jobs, isLeading, clock, now: Date.now }).run(signal),
     async readyFor(apps) {
       if (apps.some(({ head, revisions }) => revisions.get(head.target)?.jobs)) await jobs.listed()
     },
@@ -40,7 +40,10 @@ export function openJobs(
         return typeof record === 'object' && record.isPaused && record.pausedDuring === undefined
       })
     },
-    view: () => ({ recordOf: (app, job) => jobs.recordOf(app, job), isTrial: neighbours.isTrial() === true }),
+    view: () => ({
+      recordOf: (app, job) => jobs.recordOf(app, job),
+      isTrial: dependencies.isTrial() === true,
+    }),
     onChange: listener => jobs.onChange(listener),
   }
 }

@@ -90,8 +90,8 @@ export class Answers {
 
   /** Many programs answer with errors until their database does, and not every file says so by `depends_on`. */
   #mayWaitForOther(): boolean {
-    const { instance, view: look } = this.#options
-    const view = look?.()
+    const { instance, view: viewOf } = this.#options
+    const view = viewOf?.()
     if (view === undefined) return false
     return view.units.keys().some(unit => {
       const other = instanceOf(unit)

@@ -10,7 +10,7 @@ import { UserError } from '#lib/errors.ts'
 import { Docker } from '../../docker/host/docker.ts'
 import { Copies } from './copies.ts'
 
-const LOOK_MS = 100
+const POLL_MS = 100
 /** A `post_start` that takes long says so this often, in the line that a deploy shows. */
 const REMINDER_SECONDS = 20
 /** `docker start` has begun beside `appctl ready`, and has failed without a trace if nothing happens for this long. */
@@ -41,9 +41,9 @@ export async function runHooks(
   const socketPath = `${root}/run/docker.sock`
   const [docker, name] = [new Docker(socketPath), containerName(instance!)]
   const statusOf = async () => (await docker.inspectContainer(name))?.State.Status
-  for (let waitedMs = 0; kind === 'post_start' && (await statusOf()) === 'created'; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; kind === 'post_start' && (await statusOf()) === 'created'; waitedMs += POLL_MS) {
     if (waitedMs > START_MS_MAX) throw new UserError('Docker has not started the container')
-    await pause(LOOK_MS)
+    await pause(POLL_MS)
   }
   if ((await statusOf()) !== 'running') {
     // As in Compose, a container that has ended by itself gets no `pre_stop`.
@@ -104,7 +104,7 @@ async function exec(
   }
   if (isLineOpen) write(Buffer.from('\n'))
   // The output may end before the command does.
-  for (; ; await pause(LOOK_MS, undefined, { signal })) {
+  for (; ; await pause(POLL_MS, undefined, { signal })) {
     const { Running, ExitCode } = await docker.inspectExec(id)
     if (!Running && ExitCode !== null) return ExitCode
   }

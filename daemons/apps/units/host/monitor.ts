@@ -20,7 +20,7 @@ import { Inside } from './kernel.ts'
 const REPORTS_KEY = '/_orlop/containers'
 /** The report of a machine that is gone for good expires. */
 const REPORT_SECONDS = 24 * 3600
-const LOOKS_PER_ROUND = 4
+const POLLS_PER_ROUND = 4
 const ACTIONS = ['start', 'kill', 'oom', 'die', 'health_status']
 
 export interface MonitorOptions {
@@ -117,18 +117,18 @@ export class Monitor {
 
   async run(signal: AbortSignal): Promise<void> {
     const { docker, clock, roundMs } = this.#options
-    const lookMs = roundMs / LOOKS_PER_ROUND
+    const pollMs = roundMs / POLLS_PER_ROUND
     void this.#folder.run(signal)
-    let [lookAt, followAt] = [0, 0]
-    for (; !signal.aborted; await this.#wakeup.wait(clock, lookMs, signal)) {
+    let [pollAt, followAt] = [0, 0]
+    for (; !signal.aborted; await this.#wakeup.wait(clock, pollMs, signal)) {
       // A connection to a Docker that is stopping would start it again, so a broken stream is not mended at once.
       if (this.#following !== undefined) followAt = clock.now() + roundMs
       else if (clock.now() >= followAt && (await docker.isRunning())) await this.follow()
-      if (clock.now() >= lookAt) {
-        lookAt = clock.now() + lookMs
+      if (clock.now() >= pollAt) {
+        pollAt = clock.now() + pollMs
         for (const unit of this.#history.reports.keys()) this.#changed.add(unit)
       }
-      await this.#look().catch(error => this.#complain(error))
+      await this.#poll().catch(error => this.#complain(error))
       await this.#publish().catch(error => this.#complain(error))
     }
     this.#ending.abort()
@@ -176,7 +176,7 @@ export class Monitor {
     this.#wakeup.request()
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { docker, root } = this.#options
     for (const unit of [...this.#changed]) {
       this.#changed.delete(unit)

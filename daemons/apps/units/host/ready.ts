@@ -10,7 +10,7 @@ import { Inside } from './kernel.ts'
 import type { Mesh } from './mesh.ts'
 
 /** The interval between looks while Docker has no event about the container. */
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 /** No event tells of a port that opens, so a closed one is tried this often. */
 const KNOCK_MS = 100
 /** After each this many looks at closed ports, the unit says so, and reads its ports again: a route may be corrected. */
@@ -18,7 +18,7 @@ const MISSES_TOLD = 10
 /** Optional ports may stay closed this long. */
 const OPTIONAL_MS_MAX = 60_000
 /** The output of a failing check is repeated after this many looks, to keep it among the unit's last lines. */
-const HEALTH_LOOKS = 30
+const HEALTH_POLLS = 30
 const CONNECT_MS_MAX = 2_000
 /** A container without a health check must still run this long after it has got its names. */
 const STEADY_MS = 5_000
@@ -61,7 +61,7 @@ export async function untilPassed(start: Start, signal: AbortSignal): Promise<vo
     if (typeof verdict === 'object') throw new UserError(verdict.failure)
     if (verdict === 'ended' || isUndrained) return
     const complaint = healthLine(details!.State)
-    if (complaint !== undefined && unhealthy++ % HEALTH_LOOKS === 0) progress(complaint)
+    if (complaint !== undefined && unhealthy++ % HEALTH_POLLS === 0) progress(complaint)
     if (details?.State.Status === 'created' && clock.now() - begunAt > START_MS_MAX)
       throw new UserError('Docker has not started the container')
     isUndrained = verdict === 'healthy' || (verdict === 'runs' && (await ports.pass(details!)))
@@ -73,7 +73,7 @@ export async function untilPassed(start: Start, signal: AbortSignal): Promise<vo
       start.onServing?.(details!.Id)
       await clock.sleep(STEADY_MS, signal)
     } else if (verdict === 'runs' && ports.areClosed) await ports.knock(details!, signal)
-    else await news.wait(clock, LOOK_MS, signal)
+    else await news.wait(clock, POLL_MS, signal)
   }
 }
 
@@ -110,7 +110,7 @@ class Ports {
   /** Waits until the next look, or until a port opens. */
   async knock(details: ContainerDetails, signal: AbortSignal): Promise<void> {
     const { clock } = this.#start
-    const endAt = clock.now() + LOOK_MS
+    const endAt = clock.now() + POLL_MS
     do await clock.sleep(KNOCK_MS, signal)
     while (!signal.aborted && clock.now() < endAt && !(await answers(details, this.#service.readyPorts)))
   }

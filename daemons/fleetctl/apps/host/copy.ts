@@ -104,11 +104,11 @@ async function copyInto(
   const stats = await lstat(source)
   if (!stats.isFile() && !stats.isDirectory() && !stats.isSymbolicLink())
     throw new Failure(`${local} is a socket, pipe or device; name a file or folder`)
-  const { found, path } = await look(context, container, remote)
+  const { found, path } = await statPath(context, container, remote)
   const isInside = landingOf(stats.isDirectory(), remote, found) === 'inside'
   const whole = posix.resolve('/', path)
   const [folder, name] = isInside ? [whole, nameOf(local)] : [posix.dirname(whole), basename(whole)]
-  if (found === 'nothing' && (await look(context, container, folder)).found !== 'folder')
+  if (found === 'nothing' && (await statPath(context, container, folder)).found !== 'folder')
     throw new Failure(`there is no folder ${folder} in ${container.name}; make it first`)
   await send(context, container, folder, packTree(source, name, owner, note))
 }
@@ -143,8 +143,8 @@ async function send(
   if (!isSent) throw new Failure('the copy was cut off; run the command again')
 }
 
-/** `look` says what lies at a path, behind any link. Docker's client has no command for that, and its API has. */
-async function look(
+/** `statPath` says what lies at a path, behind any link. Docker's client has no command for that, and its API has. */
+async function statPath(
   context: Context,
   container: Container,
   path: string,
@@ -160,7 +160,7 @@ async function look(
   if (stat === undefined) return { found: 'nothing', path }
   const { mode, linkTarget } = JSON.parse(Buffer.from(stat, 'base64').toString())
   // Docker has resolved the whole chain of links.
-  if (mode & GO_LINK && !isBehindLink) return await look(context, container, linkTarget, true)
+  if (mode & GO_LINK && !isBehindLink) return await statPath(context, container, linkTarget, true)
   return { found: mode & GO_FOLDER ? 'folder' : 'file', path }
 }
 

@@ -16,7 +16,7 @@ import { operands } from './named.ts'
 
 /** The command waits no longer. The drain itself goes on. */
 const WAIT_MS_MAX = 20 * 60_000
-const LOOK_MS = 1_000
+const POLL_MS = 1_000
 
 type Machine = MachineBody & { name: string }
 
@@ -27,12 +27,12 @@ export async function drain(context: Context, appd: Appd): Promise<number> {
   const machine = await machineNamed(context, 'drain', client, appd)
   const hasApps = (await client.unit(APPS_UNIT))?.options?.some(({ value }) => value === 'appd.service')
   const path = `/v1/machines/${machine.id}/drain`
-  const look = async (): Promise<DrainPlan> => ({
+  const readPlan = async (): Promise<DrainPlan> => ({
     machine: { id: machine.id, name: machine.name },
     instances: hasApps ? (await appd.json<DrainBody>('GET', path)).instances : [],
     units: drainedUnits(machine.id, await client.units(), await client.machines()),
   })
-  const plan = await look()
+  const plan = await readPlan()
   const say = (lines: string[]): void => io[flags.on('json') ? 'err' : 'out'](linesText(lines))
   io.out(flags.on('json') ? jsonText(plan) : linesText(drainLines(plan)))
   if (flags.on('dry-run')) return 0
@@ -49,7 +49,7 @@ export async function drain(context: Context, appd: Appd): Promise<number> {
   for (let isDone = !hasApps; !isDone && !late.aborted;) {
     isDone = await appd.lines(path, {}, tell, late).then(
       () => true,
-      error => (isPassing(error) ? io.sleep(LOOK_MS).then(() => false) : Promise.reject(error)),
+      error => (isPassing(error) ? io.sleep(POLL_MS).then(() => false) : Promise.reject(error)),
     )
   }
   const moving = plan.units.flatMap(({ unit, stays }) => (stays === undefined ? unit : []))
@@ -59,13 +59,13 @@ export async function drain(context: Context, appd: Appd): Promise<number> {
     )
     if (left.length === 0) break
     tell(left.map(({ name }) => name).join(', '))
-    await io.sleep(LOOK_MS)
+    await io.sleep(POLL_MS)
   }
   if (late.aborted)
     throw new Failure(
       `${machine.name} still waits for ${waiting} after ${WAIT_MS_MAX / 60_000} minutes. The drain goes on; fleetctl apps APP says why`,
     )
-  say(endLines(await look()))
+  say(endLines(await readPlan()))
   return 0
 }
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
-import type { Way } from '../forward.ts'
+import type { Gateway } from '../forward.ts'
 import { beforeEnding } from './ending.ts'
 import { startThere } from './there.ts'
 
@@ -27,7 +27,7 @@ const OPTIONS = [
 
 /** `Link` is one run of ssh, which forwards sockets of ours. */
 export interface Link {
-  way: Way
+  way: Gateway
   /** Connects to the target of this index. */
   dial(at: number): Socket
   ended: Promise<unknown>
@@ -41,7 +41,7 @@ export interface Link {
  */
 export async function openLink(
   context: Context,
-  way: Way,
+  way: Gateway,
   targets: readonly string[],
   onRefusal: (said: string) => void,
 ): Promise<Link> {

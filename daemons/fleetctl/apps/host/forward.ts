@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { errorCode } from '#lib/errors.ts'
 import type { Context } from '../../command.ts'
 import { Failure } from '../../io.ts'
-import { clusterName, type PortPair, pairsIn, type Way, waysTo, whyRefused } from '../forward.ts'
+import { clusterName, type Gateway, type PortPair, pairsIn, waysTo, whyRefused } from '../forward.ts'
 import { linesText } from '../text.ts'
 import type { Appd } from './appd.ts'
 import { type Link, openLink } from './forward-link.ts'
@@ -57,7 +57,7 @@ export async function portForward(context: Context, appd: Appd): Promise<number>
   }
 
   const targets = pairs.map(({ remote }) => `${host}:${remote}`)
-  const open = (way: Way): Promise<Link> => openLink(context, way, targets, onRefusal)
+  const open = (way: Gateway): Promise<Link> => openLink(context, way, targets, onRefusal)
   let current = await firstOpen(ways, open)
   link = current
   io.out(linesText(lines))
@@ -103,7 +103,7 @@ function join(near: Socket, far: Socket | undefined): void {
 }
 
 /** They are asked for at the start, because the machine that answers may be the one that goes away. */
-async function machinesOf({ connect }: Context): Promise<Way[]> {
+async function machinesOf({ connect }: Context): Promise<Gateway[]> {
   const client = await connect()
   try {
     return (await client.machines()).map(({ id, primaryIP: ip = '' }) => ({ id, ip, name: ip }))
@@ -114,7 +114,7 @@ async function machinesOf({ connect }: Context): Promise<Way[]> {
   }
 }
 
-async function firstOpen(ways: readonly Way[], open: (way: Way) => Promise<Link>): Promise<Link> {
+async function firstOpen(ways: readonly Gateway[], open: (way: Gateway) => Promise<Link>): Promise<Link> {
   let first: Failure | undefined
   for (const way of ways) {
     try {

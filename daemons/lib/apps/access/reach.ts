@@ -161,10 +161,10 @@ export function portLine(port: PortBody): string {
 /** `firewallNotes` names the machines on which this machine's policy does not hold, if a port is not local. */
 export function firewallNotes(ports: readonly PortBody[], { own, others = new Map() }: Firewalls): string[] {
   if (ports.every(({ reach }) => reach === 'local')) return []
-  const guard =
+  const meshNotes =
     own.meshFailure === undefined ? [] : [`cannot tell which ports are guarded here: ${own.meshFailure}`]
   const isOn = [own, ...others.values()].some(one => typeof one !== 'string' && one.closed)
-  if (!isOn) return guard
+  if (!isOn) return meshNotes
   const about = (
     isMeant: (other: Firewall | string) => boolean,
     say: (names: string) => string,
@@ -173,7 +173,7 @@ export function firewallNotes(ports: readonly PortBody[], { own, others = new Ma
     return names.length === 0 ? [] : [say(names.sort().join(', '))]
   }
   return [
-    ...guard,
+    ...meshNotes,
     ...(own.failure === undefined ? [] : [`the firewall opens no further port here: ${own.failure}`]),
     ...about(
       other => other === 'older',

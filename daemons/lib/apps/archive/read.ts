@@ -40,12 +40,12 @@ export async function checkArchive(
 ): Promise<{ manifest: Manifest; skipped: string[] }> {
   const hash = createHash('sha256')
   let [manifest, trailer]: [Manifest?, Partial<Trailer>?] = []
-  let places = new Places([])
+  let places = new KnownFolders([])
   for await (const member of membersOf(bytes)) {
     if (trailer !== undefined) throw refusal(member.header.name, 'follows the end')
     if (manifest === undefined) {
       manifest = await manifestIn(member)
-      places = new Places(manifest.data)
+      places = new KnownFolders(manifest.data)
     } else if (member.header.name === TRAILER_NAME) trailer = (await jsonIn(member)) ?? {}
     else {
       const item = itemOf(member.header)
@@ -69,8 +69,8 @@ export async function checkArchive(
   return { manifest, skipped: Array.isArray(trailer.skipped) ? trailer.skipped.map(String) : [] }
 }
 
-/** `Places` knows the folders of the datum that is being read. */
-class Places {
+/** `KnownFolders` knows the folders of the datum that is being read. */
+class KnownFolders {
   readonly #expected: Map<string, string>
   #folders = new Set<string>()
   #root = ''

@@ -21,7 +21,7 @@ const TURN_MS_MAX = 2 * 60_000
 
 export const TRIED = 'it has failed or was rolled back, and is not tried again'
 
-export type Standing =
+export type UpdateState =
   | { kind: 'current' }
   /** Nobody has asked for an update, or with `why`, a person has to make it. */
   | { kind: 'reported'; since: number; why?: string }
@@ -39,7 +39,7 @@ export interface Scene {
 }
 
 /** `standingOf` judges one tag of an app. Its siblings are often one release, so none goes ahead where that can be known. */
-export function standingOf(use: Use, scene: Scene): Standing {
+export function standingOf(use: Use, scene: Scene): UpdateState {
   const own = ownStanding(use, scene)
   if (own.kind !== 'due') return own
   const { since } = own
@@ -56,7 +56,7 @@ export function standingOf(use: Use, scene: Scene): Standing {
 }
 
 /** The first rule that fits applies. */
-function ownStanding(use: Use, { checks, view, hasBackups, now }: Scene): Standing {
+function ownStanding(use: Use, { checks, view, hasBackups, now }: Scene): UpdateState {
   const { app, name, mark, digest, pulledAt } = use
   const { seen = [], answeredAt = 0, verdicts = [], pullFailure } = checks.images[name] ?? {}
   const verdict = verdicts.find(one => one.app === app.name && one.running === digest)

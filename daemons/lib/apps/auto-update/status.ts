@@ -7,7 +7,7 @@ import type { AppState } from '../rollout/view.ts'
 import { DAY_MS, WEEK_MS } from './asking.ts'
 import { GONE } from './checks.ts'
 import type { ImageBody, NewerBody } from './shapes.ts'
-import { type Scene, type Standing, standingOf } from './standing.ts'
+import { type Scene, standingOf, type UpdateState } from './standing.ts'
 import { siblingsOf, usesOf } from './uses.ts'
 
 /** The longest wait and a weekly window have passed by then, so something else holds the update up. */
@@ -36,7 +36,7 @@ export function imageBodies(app: AppState, scene: Scene): ImageBody[] {
   })
 }
 
-function newerOf(standing: Standing, waitsFor = 'its turn'): NewerBody | undefined {
+function newerOf(standing: UpdateState, waitsFor = 'its turn'): NewerBody | undefined {
   if (standing.kind === 'current') return undefined
   if (standing.kind === 'due') return { since: standing.since, state: 'waiting', why: waitsFor }
   const { kind: state, ...rest } = standing

@@ -26,8 +26,8 @@ export interface FollowedDatabase {
   why?: string
 }
 
-/** `Rest` keeps a database that restarts all the time from having points made all the time. */
-export interface Rest {
+/** `Backoff` keeps a database that restarts all the time from having points made all the time. */
+export interface Backoff {
   /** The points that were made in a row, each soon after the rest of the one before. */
   count: number
   until: number
@@ -61,8 +61,13 @@ export function needsPoint(stream: Sending, points: Points, revision: number): b
   return !isComing && (!isServed(stream, points) || isStale)
 }
 
-/** `restAfter` returns the rest after a point that the log has asked for. Its times are of one steady clock. */
-export function restAfter(old: Rest | undefined, beganAt: number, now: number, minuteMs: number): Rest {
+/** `backoffAfter` returns the rest after a point that the log has asked for. Its times are of one steady clock. */
+export function backoffAfter(
+  old: Backoff | undefined,
+  beganAt: number,
+  now: number,
+  minuteMs: number,
+): Backoff {
   const count = old !== undefined && beganAt - old.until < REST_MINUTES.max * minuteMs ? old.count + 1 : 1
   const minutes = Math.min(REST_MINUTES.max, REST_MINUTES.min * 2 ** (count - 1))
   return { count, until: now + Math.max(minutes * minuteMs, REST_FACTOR * (now - beganAt)) }

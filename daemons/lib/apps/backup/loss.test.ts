@@ -1,5 +1,5 @@
 import t from 'tap'
-import { needsPoint, placeText, type Rest, restAfter, secondText } from './follow.ts'
+import { type Backoff, backoffAfter, needsPoint, placeText, secondText } from './follow.ts'
 import { lossText } from './loss.ts'
 import { NO_KEEPER } from './records.ts'
 import { backupsOf } from './status.ts'
@@ -105,14 +105,14 @@ t.test('a stream asks for a backup that it serves, of this revision, and before 
 })
 
 t.test('backups for a database that restarts all the time become rare', async t => {
-  let rest: Rest | undefined
+  let rest: Backoff | undefined
   const minutes = [0, 0, 0, 0, 0, 0, 16].map(calm => {
     const now = (rest?.until ?? 0) + calm * MINUTE
-    rest = restAfter(rest, now, now, MINUTE)
+    rest = backoffAfter(rest, now, now, MINUTE)
     return (rest.until - now) / MINUTE
   })
   t.strictSame(minutes, [1, 2, 4, 8, 15, 15, 1])
-  t.equal(restAfter(undefined, 0, 10 * MINUTE, MINUTE).until, 60 * MINUTE)
+  t.equal(backoffAfter(undefined, 0, 10 * MINUTE, MINUTE).until, 60 * MINUTE)
   t.strictSame(
     [placeText('volume shop_db'), secondText(NOW, NOW), secondText(NOW, 0)],
     ['shop_db', '14:25:30 UTC', '2026-03-04 14:25:30 UTC'],

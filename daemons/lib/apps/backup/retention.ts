@@ -10,7 +10,7 @@ const DAY_MS = 24 * HOUR_MS
 const RECENT_MS = 3 * HOUR_MS
 const NEWEST_KEPT = 2
 /** So many of the points before deploys and restores stay, and as many of those that the user has asked for. */
-const GUARDS_KEPT = 5
+const UNTIMED_KEPT = 5
 /** 1 January 1970 was a Thursday, and weeks begin on Monday. */
 export const WEEK_SHIFT_MS = 3 * DAY_MS
 
@@ -81,8 +81,8 @@ function keptOf(whole: readonly Stored[], retention: Retention): Stored[] {
   const kept = [
     ...whole.slice(0, NEWEST_KEPT),
     ...whole.filter(({ at }) => Math.abs(newestAt - at) < recentMs || Math.abs(now - at) < recentMs),
-    ...whole.filter(({ cause }) => cause === 'deploy' || cause === 'restore').slice(0, GUARDS_KEPT),
-    ...whole.filter(({ cause }) => cause === 'user').slice(0, GUARDS_KEPT),
+    ...whole.filter(({ cause }) => cause === 'deploy' || cause === 'restore').slice(0, UNTIMED_KEPT),
+    ...whole.filter(({ cause }) => cause === 'user').slice(0, UNTIMED_KEPT),
   ]
   // The points of a move also have the data that the user has skipped.
   const lasting = whole.filter(({ cause }) => cause !== 'move')

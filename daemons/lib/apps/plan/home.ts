@@ -37,23 +37,23 @@ export function planHome(
   revision: Revision,
   touched: readonly string[],
   view: FleetView,
-  wish: HomeWish,
+  request: HomeWish,
 ): HomePlan {
   const plan: HomePlan = { isFresh: false, changes: [], notes: [], refusals: [] }
   const old = app?.head.home
-  if (wish.start === 'restore') {
-    const { notes, refusals } = matchArchive(parseManifest(wish.archive), revision)
+  if (request.start === 'restore') {
+    const { notes, refusals } = matchArchive(parseManifest(request.archive), revision)
     Object.assign(plan, { notes, refusals })
   }
   if (revision.homeMetadata === undefined) {
-    if (wish.home !== undefined) plan.notes.push('--home is ignored: no service has data')
+    if (request.home !== undefined) plan.notes.push('--home is ignored: no service has data')
     return plan
   }
-  if (wish.home !== undefined) chooseHome(plan, app, revision, view, wish)
-  else if (wish.start !== undefined)
-    plan.refusals.push(`--${wish.start}: it needs a machine for the data. Add --home MACHINE`)
+  if (request.home !== undefined) chooseHome(plan, app, revision, view, request)
+  else if (request.start !== undefined)
+    plan.refusals.push(`--${request.start}: it needs a machine for the data. Add --home MACHINE`)
   else if (old === undefined && view.machines.size > 1) plan.refusals.push(...boundData(revision))
-  if (wish.home !== undefined && plan.home === undefined) return plan
+  if (request.home !== undefined && plan.home === undefined) return plan
   const home = plan.home ?? old
   const machine = home && view.machines.get(home.id)
   const waiting = revision.services.filter(({ name, isAtHome }) => isAtHome && touched.includes(name))

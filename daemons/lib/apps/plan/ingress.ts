@@ -137,14 +137,14 @@ export function entranceChanges(old: Revision | undefined, next: Revision, firew
 }
 
 /** Only `detail` is shown. The other fields are secrets. */
-interface Entrance {
+interface IngressEntry {
   detail: string
   pem?: string
   logins?: string | undefined
 }
 
-function entrancesOf(revision: Revision | undefined): Map<string, Entrance> {
-  const all = new Map<string, Entrance>()
+function entrancesOf(revision: Revision | undefined): Map<string, IngressEntry> {
+  const all = new Map<string, IngressEntry>()
   if (revision === undefined) return all
   for (const route of allRoutes(revision)) {
     const logins = route.guard?.logins?.hashes.join()

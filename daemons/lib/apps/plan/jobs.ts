@@ -5,7 +5,7 @@ import type { MachineFacts } from '../machines.ts'
 import type { Revision } from '../revision.ts'
 
 /** A schedule of each week has met a daily window by then. */
-const LOOK_MS = 8 * 24 * 3_600_000
+const HORIZON_MS = 8 * 24 * 3_600_000
 
 /** `hasJobsOrHooks` tells whether a revision has anything that an earlier release would leave undone. */
 export function hasJobsOrHooks({ jobs, services }: Revision): boolean {
@@ -24,7 +24,7 @@ export function jobRemarks(
     const old = running?.jobs?.find(one => one.name === name)?.schedule
     if (schedule === undefined || (old?.cron === schedule.cron && old.zone === schedule.zone)) return false
     return windows.some(({ opensAt, lengthMs, everyMs }) => {
-      for (let from = opensAt; from < opensAt + LOOK_MS; from += everyMs)
+      for (let from = opensAt; from < opensAt + HORIZON_MS; from += everyMs)
         if ((timeAfter(schedule, from - 1) ?? Number.POSITIVE_INFINITY) <= from + lengthMs) return true
       return false
     })

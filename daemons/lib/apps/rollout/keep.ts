@@ -31,7 +31,9 @@ export function keep(
     .flat()
     .filter(unit => !services.some(({ name }) => name === unit.service))
   const steps = destroying(unwanted)
-  const kept = services.map(one => tend(app, good, one, units.get(one.name) ?? [], view, { vigil, moves }))
+  const kept = services.map(one =>
+    reconcileService(app, good, one, units.get(one.name) ?? [], view, { vigil, moves }),
+  )
   const home = homeUnit(app.name)
   // Units that have `MachineOf` must be gone first.
   const hasOld =
@@ -48,11 +50,11 @@ export function keepUntouched(app: AppState, view: FleetView, memory: Memory): D
   const units = unitsByService(view, app.name)
   return (good?.services ?? [])
     .filter(({ name, kind, isAtHome }) => kind === 'service' && !isAtHome && !app.head.touched.includes(name))
-    .map(service => tend(app, good!, service, units.get(service.name) ?? [], view, memory))
+    .map(service => reconcileService(app, good!, service, units.get(service.name) ?? [], view, memory))
 }
 
-/** `tend` gives one service its instances, replaces unhealthy ones, and moves those that are misplaced. */
-function tend(
+/** `reconcileService` gives one service its instances, replaces unhealthy ones, and moves those that are misplaced. */
+function reconcileService(
   app: AppState,
   good: Revision,
   service: Service,

@@ -27,8 +27,8 @@ export function stopsFirst(app: AppState, unit: Unit): boolean {
 
 type Move = { kind: 'act'; steps: Step[] } | { kind: 'wait' } | { kind: 'finished' }
 
-/** `Crew` sorts the units of a service. */
-interface Crew {
+/** `ServiceUnits` sorts the units of a service. */
+interface ServiceUnits {
   old: Unit[]
   /** Destroyed, and still reported by a machine. */
   stopping: Unit[]
@@ -78,8 +78,8 @@ export function nextMove(app: AppState, service: Service, units: readonly Unit[]
 }
 
 /** `replacing` launches new units as the last ones begin to serve, and destroys old ones as the new have passed. */
-function replacing(service: Service, count: number, crew: Crew, view: FleetView): Step[] {
-  const { old, stopping, made, ready, launches } = crew
+function replacing(service: Service, count: number, sorted: ServiceUnits, view: FleetView): Step[] {
+  const { old, stopping, made, ready, launches } = sorted
   const pending = made.filter(name => !ready.includes(name))
   if (pending.some(name => isInTrouble(view, name))) return []
   const { parallelism = 1, stopsEach = false } = service

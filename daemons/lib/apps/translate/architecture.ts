@@ -29,7 +29,7 @@ export function wishArch(arch: Arch | undefined, field: Field, { context }: Draf
  * machines have, else the one that it runs on. Its units then keep to such machines.
  */
 export function settleArch(context: Context, drafts: readonly Draft[]): Arch {
-  const arch = wished(context) ?? placed(context, drafts)
+  const arch = requested(context) ?? placed(context, drafts)
   for (const draft of drafts) {
     // fleet keeps the units of an app that name no architecture on the default one, so their texts stay as they were.
     if (arch !== DEFAULT_ARCH) draft.metadata.push(`${ARCH_KEY}=${arch}`)
@@ -51,7 +51,7 @@ export function kindsOf({ input: { machines = [] } }: Context, pairs: readonly s
   return ARCHS.filter(arch => kinds.includes(arch))
 }
 
-function wished(context: Context): Arch | undefined {
+function requested(context: Context): Arch | undefined {
   const [first, ...others] = context.archWishes ?? []
   if (first === undefined) return undefined
   const { arch, field } = first

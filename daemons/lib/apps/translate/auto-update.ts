@@ -20,8 +20,8 @@ const UPDATER =
   /(^|\/)(watchtower|diun|wud|whats-up-docker|ouroboros|tugtainer|dockcheck|(containrrr|mazzolino)\/shepherd|shizunge\/gantry|sergi0g\/cup|codeswhat\/drydock)$/
 const UPDATER_LABEL = /^(diun|wud|com\.ouroboros|com\.centurylinklabs\.watchtower)\./
 
-/** `Wish` is what the labels and the flag ask for one service. `place` is where a refusal points. */
-type Wish = { kind: 'none' | 'never' | 'monitor' | 'all' } | { kind: 'update'; place: string }
+/** `UpdateChoice` is what the labels and the flag ask for one service. `place` is where a refusal points. */
+type UpdateChoice = { kind: 'none' | 'never' | 'monitor' | 'all' } | { kind: 'update'; place: string }
 
 /** `updateLabelOf` names the label by which a service asks for updates, if it has one. */
 export function updateLabelOf(labels: Readonly<Record<string, unknown>>): string | undefined {
@@ -65,16 +65,16 @@ function markOf(
   choice: Choices['autoUpdate'],
 ): AutoUpdate | undefined {
   const members = group.map(({ name }) => drafts.get(name)!)
-  const wishes = members.map(draft => ({ draft, ...wishOf(draft, choice) }))
-  const first = (kind: Wish['kind']) => wishes.find(wish => wish.kind === kind)
+  const requests = members.map(draft => ({ draft, ...updateChoiceOf(draft, choice) }))
+  const first = (kind: UpdateChoice['kind']) => requests.find(request => request.kind === kind)
   const { report } = members[0]!.context
   const fixed = whyFixed(group[0]!)
   if (fixed !== undefined) {
-    for (const wish of wishes)
-      if (wish.kind === 'update' && !wasFixed(wish.draft))
-        report.refuse(wish.place, `${wish.draft.name} cannot be updated: ${fixed.why}`, fixed.wayOut)
-      else if (wish.kind !== 'none' && wish.kind !== 'never')
-        report.noteFor(wish.draft.name, `an image that is ${fixed.word} is not updated`)
+    for (const request of requests)
+      if (request.kind === 'update' && !wasFixed(request.draft))
+        report.refuse(request.place, `${request.draft.name} cannot be updated: ${fixed.why}`, fixed.wayOut)
+      else if (request.kind !== 'none' && request.kind !== 'never')
+        report.noteFor(request.draft.name, `an image that is ${fixed.word} is not updated`)
     return undefined
   }
   const [named, against] = [first('update'), first('monitor') ?? first('never')]
@@ -88,7 +88,7 @@ function markOf(
   return { mode: 'update', ...(delays.length > 0 && { cooldownMs: Math.max(...delays) }) }
 }
 
-function wishOf({ name, labels, field, stepOf }: Draft, choice: Choices['autoUpdate']): Wish {
+function updateChoiceOf({ name, labels, field, stepOf }: Draft, choice: Choices['autoUpdate']): UpdateChoice {
   // A step inherits the labels of its service, also if it has another image.
   const own = stepOf === undefined ? Object.fromEntries(labels) : {}
   if (TRUE.test(own[MONITOR_ONLY] ?? '')) return { kind: 'monitor' }

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Stream } from '../frames.ts'
 import type { AppFiles } from './database.ts'
 import { Sender, type Target } from './sender.ts'
-import { Stopped, Tail } from './tail.ts'
+import { DatabaseStopped, Tail } from './tail.ts'
 
 /** With the way to the other machine, this is what the death of a home loses. */
 const POLL_MS = 200
@@ -71,7 +71,7 @@ export class Follower {
       const error = await this.#follow().catch((error: unknown) => error)
       if (signal.aborted) return
       const old = this.state
-      const isRefused = old.kind !== 'following' && !(error instanceof Stopped)
+      const isRefused = old.kind !== 'following' && !(error instanceof DatabaseStopped)
       this.state = isRefused ? { kind: 'refused', why: reasonOf(error) } : { kind: 'stopped' }
       if (old.kind === 'following' && old.isReceived) onChange(reasonOf(error))
       await pause(isRefused ? VERIFY_MS : RETRY_MS, undefined, { signal }).catch(() => {})

@@ -11,8 +11,8 @@ import { type AppFiles, openDatabase } from './database.ts'
 import type { Folder } from './folder.ts'
 import { addressAt, Segments } from './segments.ts'
 
-/** `Unfit` says that a log does not go on where its database ends. What has been laid until then is sound. */
-export class Unfit extends UserError {}
+/** `LogMismatch` says that a log does not go on where its database ends. What has been laid until then is sound. */
+export class LogMismatch extends UserError {}
 
 /**
  * `layLog` appends to the log of a database that does not run, and returns when that is on disk. It changes no byte
@@ -22,25 +22,26 @@ export class Unfit extends UserError {}
  * @throws Unfit
  */
 export async function layLog(files: AppFiles, place: string, frames: AsyncIterable<Frame>): Promise<number> {
-  const unfit = (error: unknown): never => {
-    throw error instanceof UserError ? new Unfit(error.message) : error
+  const mismatch = (error: unknown): never => {
+    throw error instanceof UserError ? new LogMismatch(error.message) : error
   }
-  await using database = await openDatabase(files, place).catch(unfit)
+  await using database = await openDatabase(files, place).catch(mismatch)
   const { control, wal, controlFile } = database
   await using segments = new Segments(wal, control)
   await using writer = new SegmentWriter(wal, control, await controlFile.stat())
-  let [cursor, added] = [await segments.end(control).catch(unfit), 0]
+  let [cursor, added] = [await segments.end(control).catch(mismatch), 0]
   for await (const { from, end, log } of frames) {
     if (end <= cursor.at) continue
     // It would start without recovery, and write over the records.
-    if (control.state === 'stopped') throw new Unfit('the database was shut down when the backup was made')
-    if (from.at > cursor.at) throw new Unfit('the log has a gap')
+    if (control.state === 'stopped')
+      throw new LogMismatch('the database was shut down when the backup was made')
+    if (from.at > cursor.at) throw new LogMismatch('the log has a gap')
     // A database that has started again may have written other records at the same positions.
     if (!isSame(scan(log.subarray(0, cursor.at - from.at), from, control).cursor, cursor))
-      throw new Unfit('the log does not belong to the backup')
+      throw new LogMismatch('the log does not belong to the backup')
     const rest = log.subarray(cursor.at - from.at)
     const scanned = scan(rest, cursor, control)
-    if (scanned.cursor.at !== end) throw new Unfit('the log has an invalid record')
+    if (scanned.cursor.at !== end) throw new LogMismatch('the log has an invalid record')
     await writer.write(cursor.at, rest.subarray(0, scanned.length))
     cursor = scanned.cursor
     added += scanned.length
@@ -89,7 +90,7 @@ class SegmentWriter {
     if (this.#open?.name === name) return this.#open.file
     await this.#close()
     const file = (await this.#wal.file(name, 'write')) ?? (await this.#wal.create(name, this.#like))
-    if (file === undefined) throw new Unfit(`pg_wal/${name} is not a file`)
+    if (file === undefined) throw new LogMismatch(`pg_wal/${name} is not a file`)
     this.#open = { name, file }
     if ((await file.stat()).size < this.#geometry.segmentBytes)
       await file.truncate(this.#geometry.segmentBytes)

@@ -49,8 +49,8 @@ export interface StoredLog {
   isDamaged?: boolean
 }
 
-/** `Heard` is the last frame of a stream, which may not be on disk because it had only the time. */
-interface Heard extends Pick<Frame, 'end' | 'time'> {
+/** `LastFrame` is the last frame of a stream, which may not be on disk because it had only the time. */
+interface LastFrame extends Pick<Frame, 'end' | 'time'> {
   /** When it came, by the steady clock. */
   at: number
   app: string
@@ -63,7 +63,7 @@ interface Heard extends Pick<Frame, 'end' | 'time'> {
 export class LogStore {
   readonly #options: Options
   /** By the folder of a stream. */
-  readonly #heard = new Map<string, Heard>()
+  readonly #heard = new Map<string, LastFrame>()
   /** By app. Making and removing files take turns. */
   readonly #turns = new KeyedTurns()
   readonly #startedAt = performance.now()

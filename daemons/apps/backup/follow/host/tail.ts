@@ -7,8 +7,8 @@ import { Segments } from './segments.ts'
 
 const PID_FILE = 'postmaster.pid'
 
-/** `Stopped` says that a database does not run, and so has nothing to lose. */
-export class Stopped extends UserError {}
+/** `DatabaseStopped` says that a database does not run, and so has nothing to lose. */
+export class DatabaseStopped extends UserError {}
 
 /** `Tail` reads the log of a running database from its present end on. Each method throws if the log breaks off. */
 export class Tail {
@@ -37,10 +37,10 @@ export class Tail {
     await using folder = await openPlace(files, place)
     // It comes first, so that all else is of this run or a later one, and a leftover of an upgrade is not judged.
     const pidFile = stack.use(await folder?.file(PID_FILE))
-    if (pidFile === undefined) throw new Stopped('it does not run')
+    if (pidFile === undefined) throw new DatabaseStopped('it does not run')
     const [time, database] = [Date.now(), stack.use(await openDatabase(files, place))]
     const { control } = database
-    if (control.state !== 'running') throw new Stopped('it does not run')
+    if (control.state !== 'running') throw new DatabaseStopped('it does not run')
     const segments = stack.use(new Segments(database.wal, control))
     const cursor = await segments.end(control, signal)
     return new Tail({ database, segments, pidFile, cursor, time }, stack.move())

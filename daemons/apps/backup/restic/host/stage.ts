@@ -18,8 +18,8 @@ interface Index {
   packs: { id: string; blobs: { type: 'data' | 'tree' }[] }[]
 }
 
-/** `Stage` is removed when it is disposed of. */
-export class Stage implements AsyncDisposable {
+/** `StagingRepository` is removed when it is disposed of. */
+export class StagingRepository implements AsyncDisposable {
   readonly repository: Repository
   readonly #real: Repository
   readonly #folder: string

@@ -8,7 +8,7 @@ import { type Mount, mountOf, placeOn, upperPathOf } from '../mounts.ts'
 import { STATE, type Volume, volumeOf } from '../volumes.ts'
 import { readMounts } from './devices.ts'
 
-export type Whereabouts = { kind: 'volume'; volume: Volume } | { kind: 'none'; why: string }
+export type VolumeLookup = { kind: 'volume'; volume: Volume } | { kind: 'none'; why: string }
 
 /** `locate` returns the real path of a file, or for one below /etc its path in the overlay's upper layer. */
 export async function locate(mounts: readonly Mount[], real: string): Promise<string> {
@@ -17,8 +17,8 @@ export async function locate(mounts: readonly Mount[], real: string): Promise<st
 }
 
 /** `findVolume` returns the volume whose snapshot would have all of a path, which need not exist yet. */
-export async function findVolume(path: string): Promise<Whereabouts> {
-  const none = (why: string): Whereabouts => ({ kind: 'none', why: `${path} ${why}` })
+export async function findVolume(path: string): Promise<VolumeLookup> {
+  const none = (why: string): VolumeLookup => ({ kind: 'none', why: `${path} ${why}` })
   const [mounts, real] = [await readMounts(), await realPathOf(path)]
   const place = (await isThere(real)) ? await locate(mounts, real) : (upperPathOf(mounts, real) ?? real)
   const mount = mountOf(mounts, place)

@@ -7,12 +7,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { UserError } from '#lib/errors.ts'
 import { runTool } from '#lib/host/run.ts'
 import { Repository } from '../../restic/host/repository.ts'
-import { Stage } from '../../restic/host/stage.ts'
+import { StagingRepository } from '../../restic/host/stage.ts'
 import { STATUS } from '../../restic/output.ts'
 import type { Made, PointOrder } from '../orders.ts'
 import { paceAfter } from '../pacing.ts'
 import { whilePaused } from './pause.ts'
-import { live, save, sizesOf, WALK_MS_MAX, type Workplace, whole } from './save.ts'
+import { live, save, sizesOf, WALK_MS_MAX, type WorkerContext, whole } from './save.ts'
 
 /** File times are coarser than the clock. */
 const CLOCK_SLACK_MS = 1_000
@@ -29,10 +29,10 @@ interface Pass {
  * `byPause` reads all while the app runs, and what has changed since while it is paused. That goes to a stage, and is
  * uploaded after the thaw. The app is frozen only when a pass beside it has taken less than the pause.
  */
-export async function byPause(order: PointOrder, around: Workplace, onFreeze: () => void): Promise<Made> {
+export async function byPause(order: PointOrder, around: WorkerContext, onFreeze: () => void): Promise<Made> {
   const first = await passBeside(order, around, order.parent)
   const folder = order.stage && (await roomiest([order.stage, `${around.folder}/.stage`]))
-  await using stage = folder ? new Stage(new Repository(order.access), folder) : undefined
+  await using stage = folder ? new StagingRepository(new Repository(order.access), folder) : undefined
   using room = watchRoom(dirname(folder || around.folder), order.app)
   await stage?.fill(first.id)
   const staged = { ...order, access: stage?.repository.access ?? order.access }
@@ -51,7 +51,7 @@ export async function byPause(order: PointOrder, around: Workplace, onFreeze: ()
 
 async function passBeside(
   order: PointOrder,
-  around: Workplace,
+  around: WorkerContext,
   parent?: string,
   signal?: AbortSignal,
 ): Promise<Pass> {
@@ -66,7 +66,7 @@ async function passBeside(
 /** `catchUp` returns a pass that has fitted the pause. @throws UserError if none does */
 async function catchUp(
   order: PointOrder,
-  around: Workplace,
+  around: WorkerContext,
   first: Pass,
   signal: AbortSignal,
 ): Promise<Pass> {

@@ -8,7 +8,7 @@ import { writersOf } from '../../../docker/host/writers.ts'
 import type { PointOrder } from '../orders.ts'
 
 const THAW_UNIT = 'orlop-thaw'
-const FENCE_LOOK_MS = 1_000
+const FENCE_POLL_MS = 1_000
 
 /**
  * `whilePaused` runs work while no container of an app can write. It freezes their scopes: after `docker pause` a
@@ -36,7 +36,7 @@ export async function whilePaused<T>(
   const timer = setTimeout(() => scopes.length > 0 && late.abort(tooLong), pauseMs)
   const watch = setInterval(
     () => void isFenced().then(is => is && late.abort(fenced), late.abort.bind(late)),
-    FENCE_LOOK_MS,
+    FENCE_POLL_MS,
   )
   try {
     if (scopes.length > 0) await freeze(scopes, pauseMs)

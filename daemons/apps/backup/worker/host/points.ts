@@ -9,9 +9,9 @@ import { STATE, type Volume } from '../../snapshot/volumes.ts'
 import type { Failed, Made, PointOrder, Results } from '../orders.ts'
 import { byPause } from './passes.ts'
 import { whilePaused } from './pause.ts'
-import { live, save, sizesOf, type Workplace, whole } from './save.ts'
+import { live, save, sizesOf, type WorkerContext, whole } from './save.ts'
 
-interface Surroundings extends Workplace {
+interface SnapshotContext extends WorkerContext {
   /** A test has no device mapper. With `prepare` alone, all its data lies on STATE. */
   prepare?: typeof prepareSnapshot
   find?: typeof findVolume
@@ -19,7 +19,7 @@ interface Surroundings extends Workplace {
 
 type Outcome = Results['points'][number]
 /** A snapshot has served an order, or says why it cannot. */
-type Service = { kind: 'served'; outcome: Outcome } | { kind: 'unserved'; why: string }
+type SnapshotResult = { kind: 'served'; outcome: Outcome } | { kind: 'unserved'; why: string }
 
 /** The orders that one instant serves, and the volumes with their data. */
 interface Group {
@@ -28,8 +28,8 @@ interface Group {
 }
 
 /** `makePoints` serves all apps that it can by snapshots, and the others by two passes with a pause. */
-export async function makePoints(orders: readonly PointOrder[], around: Surroundings): Promise<Outcome[]> {
-  const services = new Map<PointOrder, Service>()
+export async function makePoints(orders: readonly PointOrder[], around: SnapshotContext): Promise<Outcome[]> {
+  const services = new Map<PointOrder, SnapshotResult>()
   const running = orders.filter(({ writers }) => writers.length > 0)
   for (const group of await groupsOf(running, services, around)) await bySnapshots(group, services, around)
   const outcomes: Outcome[] = []
@@ -49,8 +49,8 @@ export async function makePoints(orders: readonly PointOrder[], around: Surround
 /** `groupsOf` lets the apps of one volume share its snapshot. One with several has its own, since it is frozen for them. */
 async function groupsOf(
   orders: readonly PointOrder[],
-  services: Map<PointOrder, Service>,
-  { prepare, find = prepare ? async () => ({ kind: 'volume', volume: STATE }) : findVolume }: Surroundings,
+  services: Map<PointOrder, SnapshotResult>,
+  { prepare, find = prepare ? async () => ({ kind: 'volume', volume: STATE }) : findVolume }: SnapshotContext,
 ): Promise<Group[]> {
   const groups: Group[] = []
   for (const order of orders) {
@@ -72,8 +72,8 @@ async function groupsOf(
 
 async function bySnapshots(
   { orders, volumes }: Group,
-  services: Map<PointOrder, Service>,
-  around: Surroundings,
+  services: Map<PointOrder, SnapshotResult>,
+  around: SnapshotContext,
 ): Promise<void> {
   const decline = (some: readonly PointOrder[], why: string): void => {
     for (const order of some) services.set(order, { kind: 'unserved', why })
@@ -118,7 +118,7 @@ async function bySnapshots(
 async function takeInstant(
   order: PointOrder,
   snapshots: ReadonlyMap<Volume, StateSnapshot>,
-  { dockerSocket }: Surroundings,
+  { dockerSocket }: SnapshotContext,
 ): Promise<number> {
   const take = () => takeTogether([...snapshots.values()])
   if (snapshots.size < 2) await take()
@@ -130,7 +130,7 @@ async function takeInstant(
   return Date.now()
 }
 
-async function atRest(order: PointOrder, around: Surroundings): Promise<Made> {
+async function atRest(order: PointOrder, around: SnapshotContext): Promise<Made> {
   const saved = await save(order, around, live, { at: Date.now(), parent: order.parent })
   return await whole(order, { ...saved, sizes: await sizesOf(order, live) })
 }

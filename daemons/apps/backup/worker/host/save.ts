@@ -12,7 +12,7 @@ import type { Made, PointOrder } from '../orders.ts'
 /** The longest that Node can wait. A walk takes as long as the data has files. */
 export const WALK_MS_MAX = 2 ** 31 - 1
 
-export interface Workplace {
+export interface WorkerContext {
   /** It is in memory. */
   folder: string
   dockerSocket: string
@@ -45,7 +45,7 @@ export async function sizesOf(
 /** `save` mounts the data at its places in a point, and runs restic there. */
 export async function save(
   { app, access, tags, manifest, data, images }: PointOrder,
-  { folder, progress }: Workplace,
+  { folder, progress }: WorkerContext,
   sourceOf: (path: string) => Promise<string>,
   { at, parent, ...options }: { at: number; parent: string | undefined } & RunOptions,
 ): Promise<Made> {

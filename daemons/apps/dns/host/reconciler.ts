@@ -6,16 +6,16 @@ import { Complaints, Duty } from '../../alerts/host/common.ts'
 import { addressesOf, afterCheck, type Checks, verdictsOf } from '../health.ts'
 import { NO_ADDRESSES } from '../records.ts'
 import type { Context } from './context.ts'
-import { type Sight, Writer } from './writer.ts'
+import { type ClusterView, Writer } from './writer.ts'
 
 const CHECKS_PER_MINUTE = 6
-const LOOKS_PER_MINUTE = 30
+const POLLS_PER_MINUTE = 30
 const CHECK_MS_MAX = 5_000
 /** A holder steps down after so many failed rounds in a row, since the fault may be its own machine's. */
 const FAILURES_MAX = 3
 
-/** `Follower` checks the proxies and keeps the records in line, while this machine holds the lease. */
-export class Follower {
+/** `DnsReconciler` checks the proxies and keeps the records in line, while this machine holds the lease. */
+export class DnsReconciler {
   readonly #context: Context
   readonly #duty: Duty
   /** Absent until all machines have been asked once under this lease. */
@@ -39,7 +39,7 @@ export class Follower {
       const [view, at] = [fleet.view(), clock.now()]
       if (view === undefined || !this.#duty.lease.isHeld) {
         this.#checks = undefined
-        await clock.sleep(minuteMs / LOOKS_PER_MINUTE / 2, signal)
+        await clock.sleep(minuteMs / POLLS_PER_MINUTE / 2, signal)
         continue
       }
       const ids = addressesOf(stored()?.addresses ?? NO_ADDRESSES, view).keys()
@@ -72,7 +72,7 @@ export class Follower {
     const { minuteMs, isTrial, log } = this.#context
     const complaints = new Complaints('dns', log)
     let writer: Writer | undefined
-    for (let failures = 0; !signal.aborted; await clock.sleep(minuteMs / LOOKS_PER_MINUTE, signal)) {
+    for (let failures = 0; !signal.aborted; await clock.sleep(minuteMs / POLLS_PER_MINUTE, signal)) {
       const isMine = this.#duty.lease.isHeld && isTrial() === false
       // Another holder may have written meanwhile, so what this one has read is void.
       if (!isMine) writer = undefined
@@ -86,7 +86,7 @@ export class Follower {
   }
 
   /** @throws UserError */
-  #see(): Sight {
+  #see(): ClusterView {
     const { store, fleet, folder, minuteMs } = this.#context
     const [stored, view, apps, checks] = [this.#context.stored(), fleet.view(), store.apps(), this.#checks]
     const wanted = stored && this.#context.wanted(stored.settings)

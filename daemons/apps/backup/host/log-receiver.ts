@@ -18,8 +18,8 @@ const LOG_BYTES_MAX = 8 * 2 ** 30
 /** A home sends a frame each second. */
 const SILENCE_MS_MAX = 10_000
 
-/** `Logs` receives the logs of the apps whose backup machine this is, and drops what their points have. */
-export class Logs {
+/** `LogReceiver` receives the logs of the apps whose backup machine this is, and drops what their points have. */
+export class LogReceiver {
   readonly store: LogStore
   readonly #context: Context
   readonly #keeper: Keeper
@@ -59,7 +59,7 @@ export class Logs {
   }
 
   /** It also serves a former backup machine, which keeps its log until the next point is on the new one. */
-  async look(): Promise<void> {
+  async reconcile(): Promise<void> {
     const { records } = this.#context
     const { remover, inUse } = this.#keeper
     for (const app of this.#keeper.apps()) await this.#watchSilence(app)

@@ -1,13 +1,13 @@
 // The home's part in following PostgreSQL's log: docs/protocols/apps-follow.md.
 
 import {
+  type Backoff,
+  backoffAfter,
   CURRENT_MS_MAX,
   type FollowedDatabase,
   isServed,
   needsPoint,
   placeText,
-  type Rest,
-  restAfter,
 } from '#lib/apps/backup/follow.ts'
 import type { HomeRecord } from '#lib/apps/backup/records.ts'
 import { isFollowed, policyOf } from '#lib/apps/backup/settings.ts'
@@ -39,15 +39,15 @@ interface Followed {
   waits: Map<string, { since: number; why?: string }>
 }
 
-/** `Following` runs a follower for each database of the apps whose home this is, and asks for the points that they need. */
-export class Following {
+/** `LogShipper` runs a follower for each database of the apps whose home this is, and asks for the points that they need. */
+export class LogShipper {
   readonly #context: Context
   readonly #maker: Maker
   readonly #jobs: Jobs
   readonly #turns = new Turns()
   readonly #apps = new Map<string, Followed>()
   /** By app. It never ends while the point is being made. */
-  readonly #rests = new Map<string, Rest>()
+  readonly #rests = new Map<string, Backoff>()
 
   constructor(context: Context, maker: Maker, jobs: Jobs) {
     this.#context = context
@@ -55,7 +55,7 @@ export class Following {
     this.#jobs = jobs
   }
 
-  look(): Promise<void> {
+  reconcile(): Promise<void> {
     return this.#turns.take(async () => {
       const { store, records, machine, signal } = this.#context
       const apps = store.apps()
@@ -72,7 +72,7 @@ export class Following {
         if (!isWanted(name)) await this.#end(name).then(() => this.#note(name, undefined))
       const failures: unknown[] = []
       for (const job of jobs)
-        if (isWanted(job.name)) await this.#tend(job).catch(error => failures.push(error))
+        if (isWanted(job.name)) await this.#reconcileApp(job).catch(error => failures.push(error))
       if (failures.length > 0) throw failures[0]
     })
   }
@@ -84,7 +84,7 @@ export class Following {
     })
   }
 
-  async #tend(job: Job): Promise<void> {
+  async #reconcileApp(job: Job): Promise<void> {
     const { name, head } = job
     const { on, generation, isDirect, home } = this.#recordOf(name)!
     const lack =
@@ -96,7 +96,7 @@ export class Following {
     try {
       // A transfer raises the generation, and the streams of the point that it restores must go on until the services stop.
       if (head.transfer === undefined && generation >= (head.generation ?? 0))
-        await this.#fit(job, lack === undefined)
+        await this.#syncFollowers(job, lack === undefined)
     } finally {
       const app = this.#apps.get(name)
       const why = lack ?? `the app has more than ${DATABASES_MAX} databases`
@@ -106,8 +106,8 @@ export class Following {
     }
   }
 
-  /** `#fit` gives each database a follower that sends to the present backup machine. */
-  async #fit(job: Job, hasTarget: boolean): Promise<void> {
+  /** `#syncFollowers` gives each database a follower that sends to the present backup machine. */
+  async #syncFollowers(job: Job, hasTarget: boolean): Promise<void> {
     const { name } = job
     const { on, generation } = this.#recordOf(name)!
     const aim = JSON.stringify([on, hasTarget, generation, this.#context.records.get('settings')?.password])
@@ -156,7 +156,7 @@ export class Following {
           app.waits.set(place, { since: app.waits.get(place)?.since ?? Date.now(), why })
         }
         // The timed look reports a failure.
-        void this.look().catch(() => {})
+        void this.reconcile().catch(() => {})
       },
     })
   }
@@ -211,7 +211,7 @@ export class Following {
     const end = (): void => {
       // The wait for the points of other apps does not count.
       const [now, { tookMs = 0 } = {}] = [performance.now(), this.#recordOf(job.name)]
-      this.#rests.set(job.name, restAfter(rest, now - tookMs, now, minuteMs))
+      this.#rests.set(job.name, backoffAfter(rest, now - tookMs, now, minuteMs))
     }
     // The maker records and logs a failure.
     void this.#maker.point(job, { cause: 'timer' }).then(end, end)

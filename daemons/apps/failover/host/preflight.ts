@@ -6,12 +6,12 @@ import { olderThanFailover } from '../../backup/host/failover-needs.ts'
 import { Places } from '../../backup/host/places.ts'
 import { Planner } from '../../backup/host/planner.ts'
 import { reasonOf } from '../../backup/host/work.ts'
-import type { Trial } from '../standby.ts'
+import type { Preflight } from '../standby.ts'
 
 /** `tryFailover` plans the restore of an app on this machine, and gets its images. @throws UserError */
-export async function tryFailover(context: Context, app: AppState, lease: HomeLease): Promise<Trial> {
+export async function tryFailover(context: Context, app: AppState, lease: HomeLease): Promise<Preflight> {
   const { machine, records, images } = context
-  const unable = (why: string): Trial => ({ kind: 'unable', why })
+  const unable = (why: string): Preflight => ({ kind: 'unable', why })
   const [older] = await olderThanFailover(context)
   if (older !== undefined) return unable(`${older} runs a release without failover`)
 
