@@ -35,7 +35,7 @@ export interface Site {
   /** Makes the revision's data that is not in `made`, durably, and returns the keys of all that now exists. */
   makeData(revision: Revision, made: readonly string[], seed: Seed | undefined): Promise<string[]>
   deleteData(app: string, made: readonly string[]): Promise<void>
-  /** Makes the point before a deploy, and returns its name; undefined if the machine makes no backups. */
+  /** Makes the backup before a deploy, and returns its name; undefined if the machine makes no backups. */
   makePoint?(app: string, revision: number): Promise<string | undefined>
   /** Does this machine's part of a step. `made` is the data that it has after `swap`. */
   transfer?(

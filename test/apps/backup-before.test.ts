@@ -10,7 +10,7 @@ const NEW = { ...OFFSITE, url: `${OFFSITE.url}-2` }
 const snapshotsAt = (world, { url }) =>
   [...world.offsiteAt(url).values()].flatMap(store => [...store.snapshots.keys()])
 
-/** The intruder comes after point 3, and makes point 4. */
+/** The intruder comes after backup 3, and makes backup 4. */
 async function brokenInto() {
   const story = await begin(t)
   const { world, cluster } = story

@@ -7,7 +7,7 @@ import { BLOB_BYTES } from './backup-sim/restic.ts'
 import { begin, live, namesIn, type Story } from './backup-sim/scenes.ts'
 import { DAY, HOUR, MINUTE, trueNow } from './backup-sim/time.ts'
 
-/** The first point is of 00:02 UTC, and goes off-site at once. */
+/** The first backup is of 00:02 UTC, and goes off-site at once. */
 async function withInterval(t, interval: string, { size = 2, every = '' } = {}): Promise<Story> {
   const story = await begin(t, { size, days: 0 })
   await story.cluster.ask('/settings', { every, 'offsite-every': interval })
@@ -21,7 +21,7 @@ async function run({ cluster }: Story, ms: number, stepMs = 15 * MINUTE): Promis
 
 const timesIn = store => [...new Set(store.listed().map(({ time }) => time.slice(11, 16)))].sort()
 const rowOf = async ({ cluster }: Story) => (await cluster.ask('')).apps[0]
-/** Each point has one new blob. The first also has the picture and the manifest. */
+/** Each backup has one new blob. The first also has the picture and the manifest. */
 const copies = ({ world }: Story): number => world.offsite.added / BLOB_BYTES - 2
 
 t.test('the last backup of each interval goes off-site, and the others never do', async t => {

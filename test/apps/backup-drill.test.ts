@@ -11,7 +11,7 @@ const drilledOffsite = ({ offsite }) =>
 const filesAt = world =>
   [...world.offsiteAt(OFFSITE.url).values()].flatMap(({ snapshots }) => [...snapshots.keys()])
 
-/** A drill runs for two days. Meanwhile the real cluster makes a point, if it `goesOn`. */
+/** A drill runs for two days. Meanwhile the real cluster makes a backup, if it `goesOn`. */
 async function drilled(size: number, goesOn = true) {
   const story = await begin(t, { days: 2 })
   const { world, cluster } = story

@@ -79,7 +79,7 @@ t.test('the pause needs no repository, and its backup arrives whole after the th
   const { root, data, repository, point, rows } = await home(t)
   const first = await point()
   t.equal(await rows(first.id), 'before\n', first.error)
-  // The folder `locks` is empty in the pause, as in the first point, but in no point that the cache has.
+  // The folder `locks` is empty in the pause, as in the first backup, but in no backup that the cache has.
   await rm(`${root}/cache`, { recursive: true })
   await repository.run(['backup', '--no-cache', `${data}/rows`])
   await writeFile(`${data}/locks/one`, '')

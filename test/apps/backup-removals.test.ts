@@ -242,7 +242,7 @@ t.test('a former backup machine deletes its repository only after each step has 
     changeKeeper,
     ({ former }) => former.runTasks('keeper'),
     async ({ world, former, next }, step) => {
-      // A copy that fails is tried again, point by point.
+      // A copy that fails is tried again, backup by backup.
       const isMended =
         step === undefined || (namesIn(next.stores.get('shop')).length === 4 && /^[67]:/.test(step))
       t.strictSame([world.violations, former.stores.has('shop')], [[], !isMended], step)

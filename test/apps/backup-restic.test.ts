@@ -40,7 +40,7 @@ async function create(place: string, path: string) {
   return open(place, path)
 }
 
-/** A backup machine with two points, which share a picture. */
+/** A backup machine with two backups, which share a picture. */
 async function machine(t, { isHomeUp = false } = {}) {
   const root = await temporaryFolder(t, tmpdir(), 'orlop-restic-')
   const settings = { password: 'password', all: {}, apps: {} }
@@ -195,7 +195,7 @@ t.test('unpacking takes no other failure for damage, and leaves no stale or dama
   const [newer, older] = await own.points()
   const parts = [{ place: 'volumes/db', into: `${root}/new` }]
   const rows = `${root}/new/db/rows`
-  // The second is a point that another place had, so that the two cannot be compared.
+  // The second is a backup that another place had, so that the two cannot be compared.
   for (const over of [older.id, 'a'.repeat(64)]) {
     await unpack({ id: older.id, parts }, () => {}, own)
     await runTool('touch', ['--reference', `${root}/data/volumes/db/rows`, rows])

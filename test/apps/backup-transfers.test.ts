@@ -152,7 +152,7 @@ t.test('a move reads all files from the next place after a try that has failed',
   const { world, cluster } = story
   world.beforeStep = async step => {
     if (!step.startsWith('note saved')) return
-    // A second machine has the last point too.
+    // A second machine has the last backup too.
     const { cluster: _, ...store } = own(story)
     cluster.machines[0].stores.set('shop', Object.assign(Object.create(own(story)), structuredClone(store)))
     damagePicture(story, cluster.machines[0].stores.get('shop'))
@@ -179,7 +179,7 @@ t.test('a backup that is damaged everywhere names its files, and is restored onl
   })
   t.strictSame((await cluster.ask('/machines', {}))[0].lost, { shop: [PICTURE] })
 
-  // The point of the data that was replaced shares the damaged file.
+  // The backup of the data that was replaced shares the damaged file.
   await cluster.ask('/policy', { every: '' })
   await live(cluster, MINUTE, 'maker', 'verify', 'cleanUp')
   t.strictSame(

@@ -56,7 +56,7 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
     /up to 1h0m15s of writes are lost/,
   )
 
-  // A first copy of the size of five points must not be in the figure.
+  // A first copy of the size of five backups must not be in the figure.
   const packs = async (): Promise<number> =>
     JSON.parse(await desk.said('rclone size --json store:$OLD/apps/shop/data/', variables)).bytes
   let [row, written] = [await old.site.row(({ offsite }) => offsite), 0]
@@ -72,7 +72,7 @@ t.test('an interval, the upload, the rule for old versions, and a recovery from 
   const { points } = JSON.parse(await desk.said(`${old.fleetctl} backups shop --json`))
   const later = points.filter(({ number }) => number > first.number)
   const sent = later.filter(({ places }) => places.includes('off-site')).length
-  // A slow host makes fewer points in an interval, which is why the count of those is the measure.
+  // A slow host makes fewer backups in an interval, which is why the count of those is the measure.
   const intervals = new Set(later.map(({ at }) => Math.floor(at / 60_000))).size
   t.ok(
     sent > 0 && sent <= intervals,

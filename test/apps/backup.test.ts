@@ -1,4 +1,4 @@
-// Points, restore and move with the real fleetctl, appd, fleet, etcd and restic. Docker and systemd are fakes.
+// Backups, restore and move with the real fleetctl, appd, fleet, etcd and restic. Docker and systemd are fakes.
 
 import {
   chmod,

@@ -15,7 +15,7 @@ const volumes = [bind('/var/cache/shop', '/cache'), { ...bind('/etc/shop', '/etc
 
 t.setTimeout(300_000)
 
-/** Three machines on which 9600a615 has deployed `shop` on core-03, and has made a point of it. */
+/** Three machines on which 9600a615 has deployed `shop` on core-03, and has made a backup of it. */
 async function deployedByRelease(t) {
   const site = await BackupCluster.open(t)
   const { cluster, laptop, fleetctl, minuteMs } = site

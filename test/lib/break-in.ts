@@ -96,7 +96,7 @@ export class Desk {
     return this.run(script, env)
   }
 
-  /** Adds a point that outranks all others and is dated `time`: the newest one after a script has changed its files. */
+  /** Adds a backup that outranks all others and is dated `time`: the newest one after a script has changed its files. */
   async forge(kit: Kit, repository: string, time: string, change: string): Promise<string> {
     const script = `cd '${await mkdtemp(`${this.folder}/forged-`)}'
       restic -q restore --no-lock --tag whole latest --target . > /dev/null
@@ -214,7 +214,7 @@ export async function nextSecond(): Promise<string> {
   return new Date(at).toISOString().replace('.000', '')
 }
 
-/** This `change` of `Desk.forge` plants a unit in a point of the cluster's keys. */
+/** This `change` of `Desk.forge` plants a unit in a backup of the cluster's keys. */
 export const PLANT_UNIT = `jq '.units += [{name: "forged.service", desiredState: "launched",
   options: [{section: "Service", name: "ExecStart", value: "/usr/bin/touch /var/forged"}]}]' orlop-point.json > new
   mv new orlop-point.json`

@@ -16,7 +16,7 @@ function mistake(name: string, file: string, test: string, from: string, to: str
   return { name, test: `${test}.test.ts`, edits: edits(`${file}.ts`, [from, to]) }
 }
 
-/** Mistakes that forget a point that is needed, or lose data in a restore or a move. */
+/** Mistakes that forget a backup that is needed, or lose data in a restore or a move. */
 export const BACKUP_LOSSES: readonly Mistake[] = [
   ...FOLLOW_LOSSES,
   mistake(

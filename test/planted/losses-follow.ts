@@ -7,7 +7,7 @@ function mistake(name: string, file: string, test: string, from: string, to: str
   return { name, test: `${test}.test.ts`, edits: edits(`${FOLLOW}/${file}.ts`, [from, to]) }
 }
 
-/** Mistakes that lose PostgreSQL's log, lay a wrong one over a point, or let a container reach the machine. */
+/** Mistakes that lose PostgreSQL's log, lay a wrong one over a backup, or let a container reach the machine. */
 export const FOLLOW_LOSSES: readonly Mistake[] = [
   mistake(
     'a torn record of the log passes',

@@ -1,4 +1,4 @@
-// Points of an app on a data disk, and of one that has data on STATE too, on a real machine.
+// Backups of an app on a data disk, and of one that has data on STATE too, on a real machine.
 
 import t from 'tap'
 import { Lab } from './apps/lab.ts'
@@ -38,7 +38,7 @@ await t.test('on one machine', { timeout: 0 }, async t => {
     await lab.write({ [`${app}/compose.yaml`]: counter(a, b) })
     return await lab.shown('deploy', '--yes', `${app}/compose.yaml`)
   }
-  /** It makes points, and returns how often the app was frozen for them. */
+  /** It makes backups, and returns how often the app was frozen for them. */
   const isOfOneInstant = async (t, app: string, a: string, b: string, points: number) => {
     const before = await freezes()
     for (let made = 0, last = 0; made < points; made++) {

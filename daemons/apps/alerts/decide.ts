@@ -18,6 +18,7 @@ const CHANGES_MAX = 50
 const EVENTS_MAX = 500
 const TEXT_LENGTH_MAX = 300
 
+/** `Look` is the result of one poll of the cluster for troubles. */
 export interface Look {
   /** The worst first. */
   troubles: readonly Trouble[]
@@ -26,7 +27,7 @@ export interface Look {
   arrival?: Arrival | undefined
   /** Things that have happened. Each is told once, and never resolved. */
   events?: readonly Trouble[] | undefined
-  /** The time since this machine's last look; 0 for its first. */
+  /** The time since this machine's last poll; 0 for its first. */
   minutes: number
   now: number
   /** 60,000, except in tests. */
@@ -36,7 +37,7 @@ export interface Look {
   isMuted: boolean
 }
 
-/** `afterLook` opens and closes troubles, and puts each change into every outbox. */
+/** `afterLook` opens and closes troubles after a poll, and puts each change into every outbox. */
 export function afterLook(state: State, look: Look): State {
   const present = new Map(
     look.troubles.filter(({ alert }) => alert?.kind !== 'intended').map(trouble => [trouble.key, trouble]),

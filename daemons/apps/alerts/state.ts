@@ -1,6 +1,6 @@
 /*
- * The value of /_orlop/alerts/state. Waits are counted in minutes of looking, and not by the clock: the next holder's
- * clock may differ, and the time in which nobody looked says nothing about a trouble.
+ * The value of /_orlop/alerts/state. Waits are counted in minutes of polling, and not by the clock: the next holder's
+ * clock may differ, and the time in which nobody polled says nothing about a trouble.
  */
 
 import type { Notice } from '#lib/alerts/shapes.ts'

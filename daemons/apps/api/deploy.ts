@@ -238,7 +238,7 @@ export async function deploy(request: DeployBody, planning: Planning): Promise<A
   return await beginRollout(cluster.app, revision, head, request, planning)
 }
 
-/** `beginRollout` writes a revision and its head, which asks for a point first if data may change. @throws HeadChanged */
+/** `beginRollout` writes a revision and its head, which asks for a backup first if data may change. @throws HeadChanged */
 export async function beginRollout(
   app: AppState | undefined,
   revision: Revision,

@@ -49,7 +49,7 @@ export interface UpdaterOptions {
   /** Returns undefined until that is known. */
   isTrial(): boolean | undefined
   clock: Clock
-  /** The time between two looks. */
+  /** The time between two polls. */
   pollMs: number
   /** The wall clock, which may be set. */
   now(): number
@@ -72,7 +72,7 @@ export class Updater {
         await this.#reconcile()
         trouble = ''
       } catch (error) {
-        // A person was faster, and the next look sees what they did.
+        // A person was faster, and the next poll sees what they did.
         if (error instanceof HeadChanged) continue
         const line = describeFailure(error) ?? String((error as Error)?.stack ?? error)
         if (line !== trouble && !signal.aborted) log(`auto-update: ${line}`)

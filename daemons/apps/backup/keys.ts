@@ -1,4 +1,4 @@
-// The keys in a point of the cluster: docs/protocols/apps-backup.md, "The cluster's keys".
+// The keys in a backup of the cluster: docs/protocols/apps-backup.md, "The cluster's keys".
 
 import { posix } from 'node:path'
 import { isWithin } from '#lib/apps/archive/manifest.ts'
@@ -28,7 +28,7 @@ export function keysFile(api: Api): string {
 
 /** `isUsersKey` tells whether `recover` writes a key as it is. */
 export function isUsersKey(name: string, fleetPrefix: string, api: Api = 3): boolean {
-  // v2 stores only clean paths. A forged point could write a unit by a name like /x/../_coreos.com/fleet.
+  // v2 stores only clean paths. A forged backup could write a unit by a name like /x/../_coreos.com/fleet.
   if (api === 2 && name !== posix.normalize(`/${name}`)) return false
   const folders = [...MACHINES_OWN, '/_coreos.com/fleet', fleetPrefix.replace(/^\/*(.*?)\/*$/, '/$1')]
   return !folders.some(folder => isWithin(name, folder))

@@ -1,4 +1,4 @@
-// The container in which restored data is tried: docs/backups.md, "Tests".
+// The container of a restore test: docs/backups.md, "Tests".
 
 import { isWithin, placeOf } from '#lib/apps/archive/manifest.ts'
 import type { HealthCheck } from '#lib/apps/images/image.ts'
@@ -7,6 +7,7 @@ import { filesFolder } from '#lib/apps/names.ts'
 import type { Revision, Service } from '#lib/apps/revision.ts'
 import { requestOf } from '#lib/apps/translate/request.ts'
 
+/** The label of the containers of restore tests. Its value is the app. */
 export const TRIAL_LABEL = 'orlop.restore-test'
 /** With one of these a container could reach the machine, which is not the app's home. */
 const PRIVILEGES = [
@@ -29,7 +30,7 @@ interface Mount {
   VolumeOptions?: { Subpath?: string }
 }
 
-/** `isTriable` tells whether a service can start alone, without a network, on the data of a point. */
+/** `isTriable` tells whether a restore test can start a service: alone, without a network, on the data of a backup. */
 export function isTriable(service: Service, data: readonly string[]): boolean {
   const host = service.container.HostConfig as Record<string, unknown>
   const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : Boolean(value))
@@ -47,9 +48,9 @@ export function isTriable(service: Service, data: readonly string[]): boolean {
 }
 
 /**
- * `trialOf` returns the request for a triable service. It has no network, and none of the labels that give names.
+ * `trialOf` returns Docker's request for the container of a restore test. It has no network, and none of the labels that give names.
  *
- * @param folder has the point's data at its places, and the sent files at their usual paths below it
+ * @param folder has the backup's data at its places, and the sent files at their usual paths below it
  */
 export function trialOf(
   app: string,
@@ -76,7 +77,7 @@ export function trialOf(
     const key = Type === 'volume' ? `volume ${Source}` : Source
     if (Source === '' || CLOCK_FILES.includes(Source)) return Source === '' ? [mount] : []
     if (isWithin(Source, files)) return [{ Type, Source: folder + Source, Target, ReadOnly }]
-    // Data that the point lacks starts empty, as after a restore on another machine.
+    // Data that the backup lacks starts empty, as after a restore on another machine.
     if (!data.some(top => isWithin(key, top))) return [{ Type: 'volume', Target }]
     const below = VolumeOptions?.Subpath ? `/${VolumeOptions.Subpath}` : ''
     return [{ Type: 'bind', Source: `${folder}/${placeOf(key)}${below}`, Target, ReadOnly }]

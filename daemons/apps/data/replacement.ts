@@ -4,7 +4,7 @@ import type { Head } from '#lib/apps/head.ts'
 import type { Ledger } from './host/ledgers.ts'
 
 export interface Chores {
-  /** The unpacked point serves no transfer any more. */
+  /** The unpacked backup serves no transfer any more. */
   discards: boolean
   /** The machine is a former home, whose data could be taken for the present one. */
   setsAside: boolean
@@ -15,7 +15,7 @@ export interface Chores {
 /**
  * `choresOf` decides by a head that etcd has just confirmed. In doubt it keeps.
  *
- * @param pointGeneration that of the app's newest whole point
+ * @param pointGeneration that of the app's newest whole backup
  */
 export function choresOf(head: Head, ledger: Ledger, machineId: string, pointGeneration: number): Chores {
   const { generation = 0, transferredIn = -1, home, newHome, transfer, phase } = head

@@ -64,7 +64,7 @@ function withParents(wanted: Set<string>): Set<string> {
   return wanted
 }
 
-/** `namesOf` returns the names that a round looks at. Those that have records come first, so that no limit drops one. */
+/** `namesOf` returns the names that a round covers. Those that have records come first, so that no limit drops one. */
 export function namesOf({ names }: Pick<State, 'names'>, wanted: ReadonlySet<string>): string[] {
   const followed = Object.keys(names).filter(name => names[name]!.kind === 'followed')
   return [...new Set([...followed, ...wanted])].slice(0, NAMES_MAX)

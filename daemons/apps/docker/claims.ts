@@ -12,13 +12,13 @@ const FORMAT = 1
  */
 export interface Claim {
   app: string
-  /** The revision that names the image, or that a plan would write. A new plan's is set at the next look at etcd. */
+  /** The revision that names the image, or that a plan would write. A new plan's is set at the next read of etcd. */
   revision?: number
   /** Only a plan's claim has an end, in milliseconds since 1970. */
   until?: number
 }
 
-/** `Seen` is one look at an etcd that answers. */
+/** `Seen` is one read of an etcd that answers. */
 export interface Seen {
   apps: ReadonlyMap<string, AppState>
   /** By the image's `normalName`, a claim for each kept revision that names it. */
@@ -30,7 +30,7 @@ export interface Seen {
 
 export type Verdict = { kind: 'remove' } | { kind: 'keep'; why: string }
 
-/** `namedBy` returns the `named` of a look. */
+/** `namedBy` returns the `named` of a read. */
 export function namedBy(apps: ReadonlyMap<string, AppState>): Map<string, Claim[]> {
   const named = new Map<string, Claim[]>()
   for (const [app, { revisions }] of apps)
@@ -40,7 +40,7 @@ export function namedBy(apps: ReadonlyMap<string, AppState>): Map<string, Claim[
   return named
 }
 
-/** `claimsAfter` returns the claims on an image after a look at etcd. */
+/** `claimsAfter` returns the claims on an image after a read of etcd. */
 export function claimsAfter(reference: string, claims: readonly Claim[], seen: Seen): Claim[] {
   const headOf = (app: string) => seen.apps.get(app)?.head
   const stands = ({ app, revision = 0, until }: Claim): boolean => {

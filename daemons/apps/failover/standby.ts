@@ -15,7 +15,7 @@ import type { Shared } from './ports.ts'
 const POLLS_PER_MINUTE = 12
 /** A longer time between two answers of etcd is a break. */
 const GAP_MINUTES_MAX = 0.75
-/** For how long a trial of the restore counts: usually, after a fault, and while the home is silent. */
+/** For how long a preflight check of the restore counts: usually, after a fault, and while the home is silent. */
 const PREFLIGHT_MINUTES = { sound: 30, faulty: 2, silent: 2 }
 /** From this silence on the restore is tried afresh, so that an alert has its reason before the wait ends. */
 const SILENT_MINUTES = 1
@@ -27,7 +27,7 @@ export type Refusals = Readonly<Record<string, number>>
 
 /**
  * `Preflight` says whether this machine could restore the app now. `begin` plans again, calls `commit`, and then writes the
- * head, unless that has changed since the trial.
+ * head, unless that has changed since the check.
  */
 export type Preflight =
   { kind: 'able'; begin(commit: () => Promise<void>): Promise<void> } | { kind: 'unable'; why: string }
@@ -144,7 +144,7 @@ export class Standby {
     return true
   }
 
-  /** `#preflightOf` returns the last trial if it is of this head. A new one runs beside the looks, since it may pull images. */
+  /** `#preflightOf` returns the last result if it is of this head. A new one runs in the background, since it may pull images. */
   #preflightOf(app: AppState, lease: HomeLease): Preflight | undefined {
     const { clock, minuteMs, preflight, reasonOf } = this.#options
     const tried = this.#tried?.index === app.index ? this.#tried : undefined

@@ -53,7 +53,7 @@ export class Scheduler {
     for (const end of subscriptions) end()
   }
 
-  /** Returns the time until the next look. */
+  /** Returns the time until the next poll. */
   #reconcile(signal: AbortSignal): number {
     const { jobs, isLeading, now } = this.#options
     const names = this.#names()

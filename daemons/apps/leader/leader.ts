@@ -16,7 +16,7 @@ import { type AppStore, HeadChanged } from '../store/store.ts'
 import { type Fleet, type Site, SiteAway, type Watcher } from '../world.ts'
 import { Lease } from './lease.ts'
 
-/** Timers are looked at this often during a roll-out or a move, and while a container is unhealthy. */
+/** Timers are checked this often during a roll-out or a move, and while a container is unhealthy. */
 const TICK_MS = 1_000
 const IDLE_MS = 60_000
 const RETRY_MS = 3_000

@@ -8,7 +8,7 @@ const TTL_SECONDS = 30
 const RENEW_MS_PER_SECOND = 8_000 / TTL_SECONDS
 /** A renewal that is later than this has been missed. */
 const LATE_MS = 3_000
-/** The interval for looking at the lease of an unreachable holder. */
+/** The interval for polling the lease of an unreachable holder. */
 const SUSPECT_MS = 1_000
 
 interface LeaseOptions {
@@ -37,7 +37,7 @@ export class Lease {
   answeredAt = Number.NEGATIVE_INFINITY
   /** The error of the last try that failed. */
   failure: unknown
-  /** The holder was unreachable at the last look. */
+  /** The holder was unreachable at the last poll. */
   #isSuspect = false
   #refusal: number | undefined
   #heldUntil = Number.NEGATIVE_INFINITY

@@ -79,7 +79,7 @@ export class History {
     this.reports.set(unit, { container: '', restarts, ...(lastExit && { lastExit }) })
   }
 
-  /** Takes a look at a container. It may have ended since. */
+  /** Records the state of a container. It may have ended since. */
   see(unit: string, container: string, unhealthy: string | undefined, memoryBytes: number | undefined): void {
     const report = this.reports.get(unit)
     if (report?.container !== container) return

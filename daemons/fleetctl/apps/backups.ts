@@ -22,7 +22,7 @@ const DIRECT =
 /** `backupsLines` lists the backups of all apps, with their troubles and what is still unset. */
 export function backupsLines(body: BackupsBody, machines: readonly MachineRow[], now: number): string[] {
   const { apps, cluster, offsite, protection, isTrial } = body
-  // Without a log, the age of the last point says it.
+  // Without a log, the age of the last backup says it.
   const hasLoss = apps.some(({ loss }) => loss?.isFollowed)
   const cells = (row: BackupRow): string[] => [
     row.name,
@@ -73,7 +73,7 @@ export function backupsLines(body: BackupsBody, machines: readonly MachineRow[],
   ]
 }
 
-/** `pointsLines` lists the points of one app. */
+/** `pointsLines` lists the backups of one app. */
 export function pointsLines(
   row: BackupRow,
   { points, notes, policy }: PointsBody,
@@ -119,7 +119,7 @@ export function pointsLines(
   ]
 }
 
-/** `madeLines` tells of a point that the user has asked for. */
+/** `madeLines` tells of a backup that the user has asked for. */
 export function madeLines(row: BackupRow, isTested: boolean): string[] {
   const { name, last, on, offsite, problems, test } = row
   const places = [

@@ -33,17 +33,17 @@ export interface Head {
   seed?: Seed
   /** While `removing`: the data goes too. */
   deletesData?: boolean
-  /** It rises with each restore and move, and orders the app's points. */
+  /** It rises with each restore and move, and orders the app's backups. */
   generation?: number
   /** The generation during the last restore or move that has succeeded. */
   transferredIn?: number
-  /** While `preparing`: `newHome` gets its data from a point. */
+  /** While `preparing`: `newHome` gets its data from a backup. */
   transfer?: Transfer
-  /** While `preparing`: the home makes a point before anything changes. */
+  /** While `preparing`: the home makes a backup before anything changes. */
   needsPoint?: boolean
-  /** The name of that point, until the next roll-out begins. */
+  /** The name of that backup, until the next roll-out begins. */
   point?: string
-  /** That before the first of the failed roll-outs that came just before this one. Later points have their changes. */
+  /** That before the first of the failed roll-outs that came just before this one. Later backups have their changes. */
   earlierPoint?: string
   /** The leader's notes on slow work. They hold only while `during` is the `Timers.keyOf` of this head. */
   work?: { during: string; notes: WorkNote[] }
@@ -66,7 +66,7 @@ export interface Failover {
   to: Home
   /** The head's during that restore. */
   generation: number
-  /** The time of the point, and the time up to which PostgreSQL's log is laid over it. */
+  /** The time of the backup, and the time up to which PostgreSQL's log is laid over it. */
   pointAt: number
   logAt?: number
 }
@@ -97,13 +97,13 @@ export interface WorkNote extends Work {
 export interface Transfer {
   kind: 'restore' | 'move'
   step: 'copy' | 'unpack' | 'save' | 'swap'
-  /** The name of the point that `newHome` gets. A move has one after `copy`, and a newer one after `save`. */
+  /** The name of the backup that `newHome` gets. A move has one after `copy`, and a newer one after `save`. */
   point?: string
-  /** For a restore: the `done` of its point. */
+  /** For a restore: the `done` of its backup. */
   done?: string[]
   /** For a restore: files that are damaged in every place are left out. */
   allowsDamage?: boolean
-  /** For a restore: this machine's log of PostgreSQL is laid over the point, and reaches at least to `at`. */
+  /** For a restore: this machine's log of PostgreSQL is laid over the backup, and reaches at least to `at`. */
   log?: { machine: Home & { ip: string }; at: number }
 }
 
@@ -143,7 +143,7 @@ export interface RolloutFailure {
   lines: string[]
   /** A job or a service with data had started, and data does not go back. */
   mayHaveChangedData: boolean
-  /** With that: the command that takes the data back to the point before the roll-out. */
+  /** With that: the command that takes the data back to the backup before the roll-out. */
   undo?: string
   /** The same for `earlierPoint`. */
   undoEarlier?: string

@@ -70,7 +70,7 @@ export function lastMounts(app: AppState | undefined): DataMount[] {
 }
 
 /**
- * `withAppPaths` returns the head as points and moves need it. An earlier release did not record a path like /etc/ntfy
+ * `withAppPaths` returns the head as backups and moves need it. An earlier release did not record a path like /etc/ntfy
  * as data, and an app must not lose it only because it has not been deployed since.
  */
 export function withAppPaths(head: Head, revision: Revision | undefined): Head {

@@ -31,7 +31,7 @@ export interface RedeployBody {
   planned?: Pick<RedeployPlan, 'index' | 'images'>
   /** The author, for the app's history. It is cut to 100 characters. */
   by?: string
-  /** No point is made before the roll-out. */
+  /** No backup is made before the roll-out. */
   skipsBackup?: boolean
   /**
    * The caller may choose this app's code, and nothing else: it is a key for CI. appd then refuses an app in which a

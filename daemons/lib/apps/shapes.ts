@@ -79,7 +79,7 @@ export interface DeployBody {
   by?: string
   /** For `deploy` only. */
   seed?: Seed
-  /** No point is made before the roll-out. */
+  /** No backup is made before the roll-out. */
   skipsBackup?: boolean
 }
 

@@ -23,7 +23,7 @@ export interface Seen {
   machines: MachineBody[]
   units: UnitBody[]
   states: UnitStateBody[]
-  /** fleet forgets a machine that dies. These were up at an earlier look. */
+  /** fleet forgets a machine that dies. These were up at an earlier poll. */
   gone: (MachineBody & { since: number; facts?: MachineFacts | undefined })[]
   /** Absent before appd's first answer, and while it is away. */
   apps?: AppsBody | undefined

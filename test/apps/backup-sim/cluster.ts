@@ -141,7 +141,7 @@ export class Cluster {
     )
   }
 
-  /** Leaves a point of the cluster's keys off-site, as the holder of the lease would. */
+  /** Leaves a backup of the cluster's keys off-site, as the holder of the lease would. */
   saveKeys(): void {
     const places = this.world.offsiteAt(OFFSITE.url)
     if (!places.has(CLUSTER)) places.set(CLUSTER, new Store())

@@ -20,7 +20,7 @@ const PERIODS: [string, number, (at: number) => number][] = [
   ['month', 6, at => new Date(at).getUTCFullYear() * 12 + new Date(at).getUTCMonth()],
 ]
 
-/** `promised` returns the points that must stay, each with its reason. It takes them oldest first. */
+/** `promised` returns the backups that must stay, each with its reason. It takes them oldest first. */
 export function promised(made: readonly Made[], now: number): (Made & { why: string })[] {
   const as = (why: string, points: Made[]) => points.map(point => ({ ...point, why }))
   const lasting = made.filter(({ cause }) => cause !== 'move')
@@ -35,7 +35,7 @@ export function promised(made: readonly Made[], now: number): (Made & { why: str
     ...as('before a restore', made.filter(({ cause }) => cause === 'restore').slice(-5)),
     ...PERIODS.flatMap(([name, count, periodOf]) => {
       const last = new Map(lasting.map(point => [periodOf(point.at), point]))
-      // Nothing can tell the last point of a period from one that follows it with a date in that period.
+      // Nothing can tell the last backup of a period from one that follows it with a date in that period.
       const isSucceeded = ({ at }: Made): boolean =>
         misdated.some(
           one => one.at > at && one.at < at + 2 * DAY && periodOf(one.at + one.skewMs) === periodOf(at),

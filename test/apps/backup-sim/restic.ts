@@ -41,7 +41,7 @@ export class Store {
   index = new Map<string, string>()
   /** By the ID of a file of the index, the number of its blobs. */
   indexFiles = new Map<string, number>()
-  /** The bytes that new points have brought. */
+  /** The bytes that new backups have brought. */
   added = 0
   isIndexDamaged = false
   fault: Fault | undefined

@@ -12,7 +12,7 @@ export interface Story {
   cluster: Cluster
 }
 
-/** `begin` returns a cluster whose app has a point of each of some days. Timed points are off after that. */
+/** `begin` returns a cluster whose app has a backup of each of some days. Timed backups are off after that. */
 export async function begin(t: Test, { size = 2, hasOffsite = true, days = 3 } = {}): Promise<Story> {
   const world = new World()
   t.teardown(() => world[Symbol.dispose]())
@@ -22,14 +22,14 @@ export async function begin(t: Test, { size = 2, hasOffsite = true, days = 3 } =
   return { world, cluster }
 }
 
-/** `live` lets time pass, has the app write, and lets all machines look once. */
+/** `live` lets time pass, has the app write, and lets all machines run their tasks once. */
 export async function live(cluster: Cluster, ms: number, ...tasks: string[]): Promise<void> {
   await pass(ms)
   cluster.write(ROWS)
   await cluster.runTasks(...tasks)
 }
 
-/** `addSurplus` makes timed points that the next pruning may forget, and returns the name of one. */
+/** `addSurplus` makes timed backups that the next pruning may forget, and returns the name of one. */
 export async function addSurplus({ cluster }: Story): Promise<string> {
   await cluster.ask('/policy', { every: '' })
   for (let count = 0; count < 4; count++) await live(cluster, 15 * MINUTE, 'maker')
@@ -40,7 +40,7 @@ export async function addSurplus({ cluster }: Story): Promise<string> {
   return `${number - 2}g${generation}`
 }
 
-/** `namesIn` lists the whole points of a repository, oldest first. A damaged one has a `!`. */
+/** `namesIn` lists the whole backups of a repository, oldest first. A damaged one has a `!`. */
 export function namesIn(store: Store | undefined): string[] {
   const whole = store?.listed().filter(({ tags }) => tags.includes('whole')) ?? []
   const names = whole.map(
@@ -49,7 +49,7 @@ export function namesIn(store: Store | undefined): string[] {
   return [...new Set(names)].sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10))
 }
 
-/** `damagePicture` flips a bit in the file that all points share. */
+/** `damagePicture` flips a bit in the file that all backups share. */
 export function damagePicture({ cluster }: Story, store: Store): void {
   store.damage(cluster.home.data[PICTURE])
 }

@@ -17,7 +17,7 @@ const REMOVING = /^(forget|prune|repair|tag|delete)/
 export class World {
   readonly folder = mkdtempSync(join(tmpdir(), 'orlop-backup-sim-'))
   readonly clusters: Cluster[] = []
-  /** The points that the real cluster has begun, oldest first. */
+  /** The backups that the real cluster has begun, oldest first. */
   readonly made: Made[] = []
   readonly violations: string[] = []
   readonly lines: string[] = []
@@ -87,7 +87,7 @@ export class World {
     this.violations.push(what)
   }
 
-  /** Runs a step of the product. If it removes something, no promised point may be lost by it. */
+  /** Runs a step of the product. If it removes something, no promised backup may be lost by it. */
   async step<T>(step: string, work: () => Promise<T>): Promise<T> {
     await this.beforeStep?.(step)
     if (!REMOVING.test(step) || / on /.test(step) || !this.isJudging) return await work()
@@ -115,13 +115,13 @@ export class World {
       this.violate('old data is deleted, and no backup has it sound')
   }
 
-  /** Tells whether each file of a point is sound in some repository that has the point. */
+  /** Tells whether each file of a backup is sound in some repository that has the backup. */
   survives({ key, files }: Made): boolean {
     const sound = this.#soundFiles()
     return [...Object.keys(files), `/${POINT_FILE}`].every(path => sound.has(`${key} ${path}`))
   }
 
-  /** A point with a damaged picture still has its database, so each file counts by itself. */
+  /** A backup with a damaged picture still has its database, so each file counts by itself. */
   #soundFiles(): Set<string> {
     const files = new Set<string>()
     for (const store of this.stores()) {
@@ -134,7 +134,7 @@ export class World {
   }
 }
 
-/** `keyOf` begins with the point's name. Its files tell it from a drill's point of that name. */
+/** `keyOf` begins with the backup's name. Its files tell it from a drill's backup of that name. */
 export function keyOf({ tags, time, tree }: Snapshot): string {
   const value = (name: string): string => tags.find(tag => tag.startsWith(`${name}=`)).slice(name.length + 1)
   return `${value('number')}g${value('generation')} of ${time}, ${tree.slice(0, 6)}`

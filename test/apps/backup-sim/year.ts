@@ -8,7 +8,7 @@ import type { Store } from './restic.ts'
 import { DAY, HOUR, MINUTE, pass, trueNow } from './time.ts'
 import { keyOf, World } from './world.ts'
 
-/** Daemons look every 5 s. A simulation lets them look a few times a day, and often in some hours. */
+/** Daemons run their tasks every 5 s. A simulation runs them a few times a day, and often in some hours. */
 const GAPS = [15 * MINUTE, 15 * MINUTE, HOUR, 5 * HOUR, 11 * HOUR, 23 * HOUR]
 /** The words for `--offsite-every`, which the seeds take in turn. */
 const OFFSITE_INTERVALS = ['24h', '', '', '7h', '', '168h']
@@ -177,7 +177,7 @@ class Year {
     },
   ]
 
-  /** Returns the points that one place within reach can give whole right now. */
+  /** Returns the backups that one place within reach can give whole right now. */
   #readable(): Set<string> {
     const stores = [
       ...this.#real.machines.flatMap(one => (one.isUp && one.stores.get('shop')) || []),
@@ -192,7 +192,7 @@ class Year {
     )
   }
 
-  /** Restores any point, also one that is due to be forgotten. Days pass while it is read, and it fills the disks. */
+  /** Restores any backup, also one that is due to be forgotten. Days pass while it is read, and it fills the disks. */
   async #restore(): Promise<void> {
     const [world, cluster] = [this.#world, this.#real]
     const readable = this.#readable()
@@ -268,7 +268,7 @@ class Year {
       world.violate(`a drill has become real without the data of ${newest.key}`)
   }
 
-  /** Ends all faults, lets the checks heal, and restores each promised point that no fault has destroyed everywhere. */
+  /** Ends all faults, lets the checks heal, and restores each promised backup that no fault has destroyed everywhere. */
   async #restoreAll(): Promise<void> {
     const [world, cluster] = [this.#world, this.#real]
     for (const { end } of this.#ends.splice(0)) end()

@@ -31,7 +31,7 @@ let server: Postgres
 t.teardown(() => server?.kill())
 
 const start = async (number: number): Promise<void> => {
-  // The fake systemd freezes nothing, so the database must be still during a point.
+  // The fake systemd freezes nothing, so the database must be still during a backup.
   server = await Postgres.start(programs, folderOn(number), { autovacuum: 'off' })
 }
 const add = (count: number) =>
@@ -144,7 +144,7 @@ t.test('a home that lives loses nothing by a restore, and a named backup comes a
   await site.row(({ loss, last }) => loss.isLogCurrent && last.generation > 0)
   const { docker } = site.machine(1)
   const stop = docker.stop.bind(docker)
-  // These rows come after the point was unpacked. The fake systemd does not wait for a container to stop.
+  // These rows come after the backup was unpacked. The fake systemd does not wait for a container to stop.
   docker.stop = name => {
     docker.stop = stop
     server.sqlAtOnce('insert into acks select generate_series(26, 30)')

@@ -25,7 +25,7 @@ import { filesOf, PLACE, Rig } from './rig.ts'
 
 t.jobs = 16
 
-/** Returns a database that is followed, and has a point. */
+/** Returns a database that is followed, and has a backup. */
 async function followed(t: Test) {
   const [rig, random] = [await Rig.open(), new Random(7)]
   t.teardown(() => rig[Symbol.asyncDispose]())
@@ -110,7 +110,7 @@ t.test('segments that a checkpoint renames or removes are still sent, and then l
   }
   write()
   await until(() => [9, 10, 11].every(number => openFilesBelow(database.segment(number)).length > 0))
-  // This one gets its pages and loses its name between two looks.
+  // This one gets its pages and loses its name between two polls.
   log.switch()
   write()
   log.switch()

@@ -1,5 +1,5 @@
 // 50 kills of each of three versions of PostgreSQL, under pgbench with checkpoints and forced switches. Each time a
-// point and the log that has followed it start, have each row that was promised, and pass pg_amcheck.
+// backup and the log that has followed it start, have each row that was promised, and pass pg_amcheck.
 
 import t from 'tap'
 import { Random } from '../../lib/random.ts'

@@ -98,7 +98,7 @@ async function loadAndKill(rig: Rig, server: Postgres, tally: Tally, random: Ran
     tally.switches += statements.filter(one => one.includes('switch')).length
   }
   let [atPoint, breaks] = [0, -1]
-  // After a gap appd makes a new point, and so does this.
+  // After a gap appd makes a new backup, and so does this.
   while (breaks < rig.breaks.length) {
     if (breaks >= 0) tally.gaps++
     await rig.caughtUp()

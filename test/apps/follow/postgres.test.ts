@@ -14,7 +14,7 @@ const options = () => ({ skip: programs === undefined && NO_POSTGRES, timeout: 6
 
 t.setTimeout(0)
 
-/** Returns a server with a table, whose log follows a point. */
+/** Returns a server with a table, whose log follows a backup. */
 async function followed(t: Test, settings = {}) {
   const [stack, rig] = [new AsyncDisposableStack(), await Rig.open()]
   t.teardown(() => stack.disposeAsync())
@@ -29,7 +29,7 @@ async function followed(t: Test, settings = {}) {
   await add(server, 1)
   rig.begun++
   await server.copyTo(`${rig.folder}/point`)
-  /** Returns the rows of a copy of the point with the log, which must pass the check. */
+  /** Returns the rows of a copy of the backup with the log, which must pass the check. */
   const restored = async (): Promise<number> => {
     await rm(`${rig.folder}/copy`, { recursive: true, force: true })
     await cp(`${rig.folder}/point`, `${rig.folder}/copy`, { recursive: true })

@@ -21,11 +21,11 @@ export function filesOf(folder: string): AppFiles {
   return { paths: new Map([[PLACE, folder]]), mounts: [] }
 }
 
-/** `Rig` has the backup machine, and counts points as a home does. */
+/** `Rig` has the backup machine, and counts backups as a home does. */
 export class Rig {
   readonly folder: string
   password = 'a secret'
-  /** The number of the last point that was begun. */
+  /** The number of the last backup that was begun. */
   begun = 0
   /** While it is set, the backup machine refuses with these words. */
   refusal: string | undefined
@@ -94,7 +94,7 @@ export class Rig {
     )
   }
 
-  /** Lays the log over a copy that was made as this point, as another machine would. */
+  /** Lays the log over a copy that was made as this backup, as another machine would. */
   async restore(files: AppFiles, number = this.begun): Promise<StoredLog | undefined> {
     const point = { generation: 0, number }
     const [log] = await this.store.logsFor('shop', point)

@@ -24,7 +24,7 @@ export class BackupCluster {
     this.minuteMs = minuteMs
   }
 
-  /** @param minuteMs by default so long that no second timed point comes during a test */
+  /** @param minuteMs by default so long that no second timed backup comes during a test */
   static async open(
     t: Test,
     { machines = 3, minuteMs = 12_000, api = 2 as EtcdApi } = {},

@@ -52,7 +52,7 @@ export async function readKit(desk: Desk, name: string): Promise<Kit> {
   return JSON.parse(await readFile(`${desk.folder}/${name}`, 'utf8'))
 }
 
-/** `untilKeysAreOffsite` waits for a point of the cluster's keys that is newer than a time. */
+/** `untilKeysAreOffsite` waits for a backup of the cluster's keys that is newer than a time. */
 export async function untilKeysAreOffsite(desk: Desk, { fleetctl }: Pick<Victim, 'fleetctl'>, since = 0) {
   await until(async () => {
     const { cluster } = JSON.parse(await desk.said(`sleep 1; ${fleetctl} backups --json`))
@@ -97,7 +97,7 @@ async function live(t: Test, { seaweed: { desk }, oldLogin, variables }: Story, 
   await old.setKey('/_orlop/logins/registry.example.com', LOGIN)
   await writeFile(`${desk.folder}/honest.service`, unitFile('/usr/bin/touch /var/honest'))
   t.match(await shell('fleetctl start honest.service'), /^0 /)
-  // An older point of the keys, which lacks the unit, may go off-site first.
+  // An older backup of the keys, which lacks the unit, may go off-site first.
   const since = Date.now()
   const said = await shell('fleetctl backups --to $S3/$OLD --kit shop.kit')
   if (!said.startsWith('0 ')) throw new Error(said)

@@ -38,7 +38,7 @@ interface Turn {
   elections: number
 }
 
-/** `roundOf` charges a point with what appd spends beyond its ordinary work, which the plain turn shows. */
+/** `roundOf` charges a backup with what appd spends beyond its ordinary work, which the plain turn shows. */
 function roundOf(point: Turn, plain: Turn) {
   const ofPoint = point.spent.map(({ slice, appd, wall }, at) => {
     const idle = plain.spent[at]!

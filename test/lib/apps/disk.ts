@@ -106,7 +106,7 @@ export class Disk {
     return made
   }
 
-  /** Unpacks a point in which all `rows` say `point`, as the worker does. */
+  /** Unpacks a backup in which all `rows` say `point`, as the worker does. */
   async unpack({ app, data }: Revision, generation: number, more: Partial<Incoming> = {}): Promise<void> {
     const { parts } = await this.replacement.prepare({ app, data, disks: {}, bytes: 0, ...more }, generation)
     for (const { place, into } of parts)

@@ -1,4 +1,4 @@
-// Points are restored on the host by plain restic, and judged by their database's own check.
+// Backups are restored on the host by plain restic, and judged by their database's own check.
 
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -33,7 +33,7 @@ export class PlainRestic {
     return new PlainRestic(join((await resticTools()).programs, 'restic'), env)
   }
 
-  /** Restores the whole point of this number into an empty folder. */
+  /** Restores the whole backup of this number into an empty folder. */
   async restore(number: number, folder: string): Promise<void> {
     const run = (...args: string[]) =>
       runTool(this.#program, ['--no-cache', '--no-lock', ...args], { env: this.#env })

@@ -1,4 +1,4 @@
-// Nothing automatic does harm, on machines. The cluster is recovered from the points and the kit of 9600a615.
+// Nothing automatic does harm, on machines. The cluster is recovered from the backups and the kit of 9600a615.
 
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// Points of running databases on a real machine: by the snapshot of STATE, and by two passes on another disk.
+// Backups of running databases on a real machine: by the snapshot of STATE, and by two passes on another disk.
 
 import { join } from 'node:path'
 import t from 'tap'

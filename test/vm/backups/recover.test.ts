@@ -110,7 +110,7 @@ await t.test(
       async 'a bucket that is down gives one alert, and none of the three has stopped an app'(t) {
         await bucket.stop()
         t.match(await lab.shown('backup', 'shop'), /^1 .*it is not off-site: s3:\S+ does not answer/s)
-        // An off-site point is overdue after an hour. Two steps keep those on the backup machine in time.
+        // An off-site backup is overdue after an hour. Two steps keep those on the backup machine in time.
         await lab.lines('sudo systemctl stop systemd-timesyncd', BOTH)
         for (const minutes of [35, 35]) {
           const { last } = await untilBackups(lab, 'shop', 'its row', () => true)

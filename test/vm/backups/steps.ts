@@ -36,7 +36,7 @@ export async function installBackup(lab: Lab, machines: readonly string[], ...mo
   await lab.untilListed(machines)
 }
 
-/** `backUp` makes a point, and returns its number. */
+/** `backUp` makes a backup, and returns its number. */
 export async function backUp(lab: Lab, app: string): Promise<number> {
   return (JSON.parse(await lab.said('backup', '--json', app)) as BackupRow).last!.number
 }

@@ -43,7 +43,7 @@ export class Complaints {
     this.#log = log
   }
 
-  /** Returns whether the work has succeeded. */
+  /** Runs the work, logs its failure, and returns whether it has succeeded. */
   async guard(work: () => Promise<void>): Promise<boolean> {
     try {
       await work()
@@ -58,7 +58,7 @@ export class Complaints {
   }
 }
 
-/** `Duty` competes for a lease. A holder that cannot do the work steps down, since another machine may be able to. */
+/** `Duty` is a leader election for one task, by a lease. A holder that cannot do the work steps down, since another machine may be able to. */
 export class Duty {
   readonly lease: Lease
   #isTired = false

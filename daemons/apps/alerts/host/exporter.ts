@@ -6,7 +6,7 @@ import { metricsText } from '../metrics.ts'
 import { Complaints, Duty, LOOKS_PER_MINUTE, METRICS_FILE, type Neighbours, type Place } from './common.ts'
 import type { Observer } from './observer.ts'
 
-/** The file goes within a sixth of a look of the lease's end, also while a look hangs. */
+/** The file goes within a sixth of a poll's interval of the lease's end, also while a poll hangs. */
 const LEASE_CHECKS_PER_POLL = 6
 
 /**

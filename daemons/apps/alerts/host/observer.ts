@@ -12,7 +12,7 @@ import { FleetApi } from '../../fleet/host/api.ts'
 import type { Neighbours, Place } from './common.ts'
 
 const ANSWER_MS_MAX = 5_000
-/** After a longer time without a look, the lock may have been given back and taken again. */
+/** After a longer time without a poll, the lock may have been given back and taken again. */
 const GAP_MINUTES_MAX = 10
 
 interface MeshLine {

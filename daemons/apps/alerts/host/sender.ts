@@ -20,7 +20,7 @@ const STATE_KEY = `${ALERTS_KEY}/state`
 /** The state of the machine's own alert, which outlives a restart of appd. /run takes writes when STATE does not. */
 const OWN_FILE = '/run/appd-alerts.json'
 const NO_ETCD_MINUTES = 5
-/** A holder steps down after so many failed looks, or tries of a URL, in a row. */
+/** A holder steps down after so many failed polls, or tries of a URL, in a row. */
 const FAILURES_MAX = 3
 
 /** `Sender` tells of the cluster's troubles while it holds the lease, and of its own machine's lack of etcd. */
@@ -48,7 +48,7 @@ export class Sender {
 
   async run(signal: AbortSignal): Promise<void> {
     const { lease } = this.#duty
-    // Without etcd a look may hang for minutes, so the two have a loop each.
+    // Without etcd a poll may hang for minutes, so the two have a loop each.
     await Promise.all([
       this.#duty.run(signal),
       this.#repeat(signal, () => lease.isHeld, this.#tellOfCluster),
@@ -67,7 +67,7 @@ export class Sender {
     while (!signal.aborted) {
       const [settings, at] = [this.#settings(), clock.now()]
       if (settings !== undefined && isMine()) {
-        // A long pause, as of a suspended machine, does not count as time spent looking.
+        // A long pause, as of a suspended machine, does not count as time spent polling.
         const minutes: number = lastAt === undefined ? 0 : Math.min(1, (at - lastAt) / roundMs)
         const isWhole = await complaints.guard(() => work.call(this, settings, minutes, signal))
         if (isWhole) [lastAt, failures] = [at, 0]
@@ -163,7 +163,7 @@ export class Sender {
   async #ping(state: State, { ping }: Settings, signal: AbortSignal): Promise<State> {
     const { pingFailure: old, ...rest } = state
     if (ping === '') return rest
-    // Looks do not end exactly a minute apart, so the ping goes with the one that is nearest.
+    // Polls do not end exactly a minute apart, so the ping goes with the one that is nearest.
     const { roundMs, log } = this.#around
     if (clock.now() - this.#pingedAt < roundMs - roundMs / LOOKS_PER_MINUTE / 2) return state
     this.#pingedAt = clock.now()

@@ -32,7 +32,7 @@ export interface CourierOptions {
   log(line: string): void
 }
 
-/** `Courier` moves sent images between this machine and the others. */
+/** `Courier` copies sent images between this machine and the others. */
 export class Courier {
   readonly #options: CourierOptions
   readonly #fetches = new Map<string, Promise<void>>()

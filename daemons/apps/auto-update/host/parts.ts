@@ -16,7 +16,7 @@ import type { AutoUpdates, Backups } from '../../world.ts'
 import { CheckStore } from '../store.ts'
 import { Updater } from '../updater.ts'
 
-/** A look is one read of etcd, and there are this many in a round. */
+/** A poll is one read of etcd, and there are this many in a round. */
 const POLLS_PER_ROUND = 2
 
 interface Dependencies {

@@ -1,4 +1,4 @@
-// The files of a stream on the backup machine, and which of them a point needs.
+// The files of a stream on the backup machine, and which of them a backup needs.
 
 import type { Point } from '#lib/apps/backup/shapes.ts'
 import type { Stream } from './frames.ts'
@@ -27,13 +27,13 @@ export function logFilesIn(names: readonly string[]): LogFile[] {
     .sort((a, b) => a.sequence - b.sequence)
 }
 
-/** `filesFor` returns the files that may go beyond a point. There are none unless the stream was alive when that was begun. */
+/** `filesFor` returns the files that may go beyond a backup. There are none unless the stream was alive when that was begun. */
 export function filesFor(point: PointName, stream: Stream, files: readonly LogFile[]): LogFile[] {
   const isServed = stream.generation === point.generation && stream.after < point.number
   return isServed ? files.filter(({ begun }) => begun >= point.number) : []
 }
 
-/** `obsoleteFiles` returns the files that the newest whole point has made useless. */
+/** `obsoleteFiles` returns the files that the newest whole backup has made useless. */
 export function obsoleteFiles(newest: PointName, stream: Stream, files: readonly LogFile[]): LogFile[] {
   if (newest.generation < stream.generation) return []
   return files.filter(({ begun }) => newest.generation > stream.generation || begun < newest.number)

@@ -30,7 +30,7 @@ export interface Stream {
   /** The key of the datum, and the path of the database within it. */
   place: string
   generation: number
-  /** The number of the last point that was begun before it. It serves only later ones. */
+  /** The number of the last backup that was begun before it. It serves only later ones. */
   after: number
 }
 
@@ -40,7 +40,7 @@ export interface Frame {
   end: number
   /** By the home's clock. Each record that was written before then is in this frame or an earlier one. */
   time: number
-  /** The number of the last point that was begun before `log` had been read. Each later point has all of it. */
+  /** The number of the last backup that was begun before `log` had been read. Each later backup has all of it. */
   begun: number
   /** Whole records, with the headers of their pages. Without any, the frame only brings the time. */
   log: Buffer

@@ -16,7 +16,7 @@ import { reasonOf } from './work.ts'
 
 export const OFFSITE = 'off-site'
 
-/** `Found` is a whole point, in the nearest of the places that have it sound. It `isDamaged` if there is none. */
+/** `Found` is a whole backup, in the nearest of the places that have it sound. It `isDamaged` if there is none. */
 export interface Found extends Stored {
   repository: Repository
   places: string[]
@@ -37,9 +37,9 @@ export interface Catalogue {
 }
 
 /**
- * `catalogueOf` lists an app's points: on this machine, on the others, and off-site.
+ * `catalogueOf` lists an app's backups: on this machine, on the others, and off-site.
  *
- * @param wanted the full name of a point; the search ends at the first place that has it sound
+ * @param wanted the full name of a backup; the search ends at the first place that has it sound
  */
 export async function catalogueOf(
   context: Context,
@@ -65,7 +65,7 @@ export async function catalogueOf(
       .catch(error => void notes.push(reasonOf(error, context)))
     for (const point of distinct(points ?? [])) {
       const known = found.get(nameOf(point))
-      // The real cluster may have given its point the name of one of a drill. Then the real one is meant.
+      // The real cluster may have given its backup the name of one of a drill. Then the real one is meant.
       const nearer = isDrilled && known?.tree !== point.tree ? undefined : known
       const damaged = [...(nearer?.damaged ?? []), ...(point.isDamaged ? [name] : [])]
       found.set(nameOf(point), {
@@ -80,7 +80,7 @@ export async function catalogueOf(
   return { points: [...found.values()].sort(newestFirst), notes }
 }
 
-/** `sourcesOf` returns the places that may have points of an app, the nearest first. */
+/** `sourcesOf` returns the places that may have backups of an app, the nearest first. */
 export async function sourcesOf(
   { machine, records }: Context,
   places: Places,
@@ -103,7 +103,7 @@ export function unreadableAt(place: string): string {
   return `a backup at ${place} is too damaged to be listed, and may be newer than those that are`
 }
 
-/** `olderThan` offers the next older point that is not known to be damaged, if there is one. */
+/** `olderThan` offers the next older backup that is not known to be damaged, if there is one. */
 export function olderThan({ points }: { points: readonly Stored[] }, app: string, point: Stored): string[] {
   const older = points.find(one => newestFirst(one, point) > 0 && !one.isDamaged)
   if (older === undefined) return []
@@ -112,7 +112,7 @@ export function olderThan({ points }: { points: readonly Stored[] }, app: string
   ]
 }
 
-/** `pointIn` takes a point's name, or `''` for the newest. @throws UserError */
+/** `pointIn` takes a backup's name, or `''` for the newest. @throws UserError */
 export function pointIn({ points, notes }: Catalogue, app: string, word: string): Found {
   const point = findPoint(points, word)
   if (point !== undefined) return point

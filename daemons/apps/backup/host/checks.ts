@@ -15,7 +15,7 @@ export interface CheckRequest {
   scope: Scope
   /** The damage that is on record. */
   old: KeeperRecord['damage']
-  /** Returns the number of the newest point. */
+  /** Returns the number of the newest backup. */
   newest(): number
   /** Is called if the check should be made again as soon as nobody reads. */
   postpone?(): void
@@ -34,7 +34,7 @@ export async function checkAll(
       ...repositories.filter(one => one !== repository),
       ...(await request.others()),
     ]
-    // A place that does not answer is left to the trouble about overdue points.
+    // A place that does not answer is left to the trouble about overdue backups.
     const failed = (error: unknown): undefined =>
       void context.log(`${name}: no check: ${reasonOf(error, context)}`)
     results.set(

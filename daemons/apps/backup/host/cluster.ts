@@ -1,4 +1,4 @@
-// The points of the cluster's keys: docs/protocols/apps-backup.md, "The cluster's keys".
+// The backups of the cluster's keys: docs/protocols/apps-backup.md, "The cluster's keys".
 
 import { hash } from 'node:crypto'
 import { mkdir, rm, writeFile } from 'node:fs/promises'
@@ -42,7 +42,7 @@ const REQUEST_MS_MAX = 30_000
 
 type Changes = { [Key in keyof ClusterRecord]?: ClusterRecord[Key] | undefined }
 
-/** `ClusterPoints` saves the cluster's keys hourly and after each change of its apps, while it holds the lease. */
+/** `ClusterPoints` backs up the cluster's keys hourly and after each change of its apps, while it holds the lease. */
 export class ClusterPoints {
   readonly lease: Lease
   readonly #context: Context
@@ -59,7 +59,7 @@ export class ClusterPoints {
     this.lease = new Lease('backup', { ...context, clock, machineId: context.machine.id })
   }
 
-  /** It is false in a cluster that has nothing to save, and while `recover` still needs the last point. */
+  /** It is false in a cluster that has nothing to save, and while `recover` still needs the last backup. */
   get isWanted(): boolean {
     const { store, records } = this.#context
     const { all, offsite, recovery } = records.get('settings') ?? {}
@@ -68,12 +68,13 @@ export class ClusterPoints {
       store.apps() !== undefined &&
       records.isFresh &&
       hasWork &&
-      // `recover` needs these points, also if those of the apps are made by hand.
+      // `recover` needs these backups, also if those of the apps are made by hand.
       (all?.everyMs !== 0 || offsite !== undefined) &&
       recovery?.hasKeys !== false
     )
   }
 
+  /** Backs up the cluster's keys if that is due, and maintains their repositories. */
   async look(): Promise<void> {
     const { store, records, minuteMs } = this.#context
     if (!this.lease.isHeld || !this.isWanted) return
@@ -84,7 +85,7 @@ export class ClusterPoints {
     const isOld = Math.abs(Date.now() - (last?.at ?? 0)) >= CLUSTER_MINUTES * minuteMs
     const isResting =
       content === this.#failed.content && performance.now() - this.#failed.at < RETRY_MINUTES * minuteMs
-    // A roll-out that is stuck must not hold up the hourly point.
+    // A roll-out that is stuck must not hold up the hourly backup.
     const isSettled = apps.every(({ head }) => ['running', 'failed', 'removed'].includes(head.phase))
     if (isResting || !(isOld || (isSettled && content !== saved) || problem || offsiteProblem)) return
     try {
@@ -126,7 +127,7 @@ export class ClusterPoints {
         CLUSTER,
         manifest.apps.flatMap(app => (app.revision ? sentImages(app.revision) : [])),
       )
-      // Hard links give restic the files at their place in the point, without a copy.
+      // Hard links give restic the files at their place in the backup, without a copy.
       await runTool('cp', ['--archive', '--link', images, `${folder}/${IMAGES_FOLDER}`])
       const newest = Math.max(
         (await own.wholePoints())?.[0]?.number ?? 0,
@@ -193,7 +194,7 @@ export class ClusterPoints {
     }
   }
 
-  /** `#replicate` copies the newest point off-site and to a second machine, and looks after all three once a day. */
+  /** `#replicate` copies the newest backup off-site and to a second machine, and prunes and checks all three once a day. */
   async #replicate(): Promise<void> {
     const { machine, minuteMs } = this.#context
     const own = this.#places.own(CLUSTER)
@@ -227,12 +228,12 @@ export class ClusterPoints {
     await this.#note({
       damage,
       pruneProblem: reasons.length === 0 ? undefined : problemOf(pruneProblem, reasons.join('; ')),
-      // A new point stores again what a repair has taken out.
+      // A new backup stores again what a repair has taken out.
       ...(damage?.after === 0 && { content: '' }),
     })
   }
 
-  /** `#sendOffsite` returns the repository if it has got the point. */
+  /** `#sendOffsite` returns the repository if it has got the backup. */
   async #sendOffsite(own: Repository, newest: readonly Stored[]): Promise<Repository[]> {
     const { records } = this.#context
     const offsite = writableOffsite(records)

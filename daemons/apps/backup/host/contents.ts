@@ -18,7 +18,7 @@ export interface Contents {
 }
 
 /**
- * `contentsOf` returns the data of a point. Missing data fails it, unless no service mounts that any more.
+ * `contentsOf` returns the data of a backup. Missing data fails it, unless no service mounts that any more.
  *
  * @param skip is undefined for a move, which leaves nothing out
  */
@@ -53,7 +53,7 @@ export async function contentsOf(
   return contents
 }
 
-/** `sharedPaths` returns a manifest's `shared`. Another app's damaged ledger must not cost this one its point. */
+/** `sharedPaths` returns a manifest's `shared`. Another app's damaged ledger must not cost this one its backup. */
 export function sharedPaths(
   { neighbours }: AppData,
   app: string,

@@ -8,7 +8,7 @@ import { OFFSITE } from './catalogue.ts'
 import { CLUSTER } from './places.ts'
 import type { Engine } from './site-routes.ts'
 
-/** `deletePoints` deletes all points of an app, and returns the places that had some. @throws UserError */
+/** `deletePoints` deletes all backups of an app, and returns the places that had some. @throws UserError */
 export async function deletePoints({ context, places, keeper }: Engine, name: string): Promise<string[]> {
   const { records } = context
   await places.requireExtension()
@@ -31,7 +31,7 @@ export async function deletePoints({ context, places, keeper }: Engine, name: st
   return emptied
 }
 
-/** `deleteHere` is one machine's part in that, and tells whether it had points. The log is of no use without them. */
+/** `deleteHere` is one machine's part in that, and tells whether it had backups. The log is of no use without them. */
 export function deleteHere({ keeper, logs }: Engine, name: string): Promise<boolean> {
   return keeper.turns.take(async () => {
     const hadPoints = await keeper.remover.deleteRepository(name)
@@ -40,7 +40,7 @@ export function deleteHere({ keeper, logs }: Engine, name: string): Promise<bool
   })
 }
 
-/** `deleteDamaged` deletes the damaged copies of one app's points, or of all. It returns a line for each place. */
+/** `deleteDamaged` deletes the damaged copies of one app's backups, or of all. It returns a line for each place. */
 export async function deleteDamaged({ context, places }: Engine, app: string | undefined): Promise<string[]> {
   const { records } = context
   await places.requireExtension()
@@ -57,7 +57,7 @@ export async function deleteDamaged({ context, places }: Engine, app: string | u
   return lines
 }
 
-/** `deleteDamagedHere` is one machine's part in that: its own repository, and the one off-site if it looks after it. */
+/** `deleteDamagedHere` is one machine's part in that: its own repository, and the one off-site if it maintains that. */
 export function deleteDamagedHere(
   { context, places, shelf, keeper, tester }: Engine,
   name: string,

@@ -1,4 +1,4 @@
-// A former backup machine gives its points to the present one: docs/protocols/apps-backup.md, "Removals".
+// A former backup machine gives its backups to the present one: docs/protocols/apps-backup.md, "Removals".
 
 import { isOfDrill } from '#lib/apps/backup/drill.ts'
 import type { Stored } from '#lib/apps/backup/points.ts'
@@ -14,20 +14,20 @@ import { type Remover, retentionOf } from './remover.ts'
 
 /** `CollectAnswer` is the answer of the present backup machine. That of an older release is empty. */
 export interface CollectAnswer {
-  /** It has all the points, and has read its repository back. */
+  /** It has all the backups, and has read its repository back. */
   isVerified?: boolean
 }
 
 /** `DamageFound` says that a repository has damage of which no check knows yet. */
 export class DamageFound extends UserError {}
 
-/** `isFormer` tells whether this machine's repository of an app gets no more points. In doubt it does. */
+/** `isFormer` tells whether this machine's repository of an app gets no more backups. In doubt it does. */
 export function isFormer({ records, machine }: Context, app: string): boolean {
   const { on, isDirect } = records.get(`home.${app}`) ?? {}
   return records.isFresh && on !== undefined && (on.id !== machine.id || isDirect === true)
 }
 
-/** `offer` has the present backup machine copy this one's points, and then deletes them here. @throws UserError */
+/** `offer` has the present backup machine copy this one's backups, and then deletes them here. @throws UserError */
 export async function offer(context: Context, places: Places, remover: Remover, app: string): Promise<void> {
   const { records } = context
   const [own, { on, isDirect, home }] = [places.own(app), records.get(`home.${app}`)!]
@@ -56,11 +56,11 @@ export async function offer(context: Context, places: Places, remover: Remover, 
 }
 
 /**
- * `collect` copies the points of a former backup machine into `own`, this one's repository. It throws on any doubt, since
+ * `collect` copies the backups of a former backup machine into `own`, this one's repository. It throws on any doubt, since
  * a machine of an older release deletes its repository after each other answer.
  *
  * @param isKept that machine keeps its repository whatever the answer
- * @throws UserError, Unsound
+ * @throws UserError, DamageFound
  */
 export async function collect(
   context: Context,

@@ -15,17 +15,17 @@ export type CheckResult =
   | { kind: 'sound' }
   /** There is damage, and a reader or etcd's silence keeps it from being healed now. */
   | { kind: 'postponed'; why: string; wantsAllFiles: false }
-  /** `wantsAllFiles`: data has left the index, and a point that reads all files may bring it back. */
+  /** `wantsAllFiles`: data has left the index, and a backup that reads all files may bring it back. */
   | { kind: 'healed' | 'damaged'; why: string; wantsAllFiles: boolean }
 
 interface DamageReport {
   finding: Finding
-  /** The names of the points. */
+  /** The names of the backups. */
   damaged: ReadonlySet<string>
   isAllRead: boolean
 }
 
-/** `Healer` is one check of one repository. It forgets no point, however damaged. */
+/** `Healer` is one check of one repository. It forgets no backup, however damaged. */
 export class Healer {
   readonly #context: Context
   readonly #remover: Remover
@@ -40,7 +40,7 @@ export class Healer {
   }
 
   /**
-   * @param sources returns the other repositories that may have the same points
+   * @param sources returns the other repositories that may have the same backups
    * @throws UserError if the check cannot be made
    */
   async run(scope: Scope, sources: () => Promise<Repository[]>): Promise<CheckResult> {
@@ -98,7 +98,7 @@ export class Healer {
     return this.#damaged(fates.join('. '), isRepaired && isNew)
   }
 
-  /** `#findDamage` names the damaged points. It first brings the index in line with the packs, which loses nothing. */
+  /** `#findDamage` names the damaged backups. It first brings the index in line with the packs, which loses nothing. */
   async #findDamage(found: Finding, scope: Scope): Promise<DamageReport> {
     const repository = this.#repository
     let finding = found
@@ -146,7 +146,7 @@ export class Healer {
     return namesOf((await this.#points()).filter(({ isDamaged }) => isDamaged))
   }
 
-  /** A damaged copy may have the very part that is missing here. A point whose snapshot is damaged is not listed at all. */
+  /** A damaged copy may have the very part that is missing here. A backup whose snapshot is damaged is not listed at all. */
   async #copiesOf(damaged: ReadonlySet<string>, sources: readonly Repository[]) {
     const [present, retention] = [await this.#points(), retentionOf(this.#context, this.#name)]
     const isListed = (await this.#repository.unreadable()).length === 0
@@ -154,11 +154,11 @@ export class Healer {
     const copies: { source: Repository; points: Stored[] }[] = []
     for (const source of sources) {
       const offered = (await source.wholePoints().catch(() => undefined)) ?? []
-      // A drill's points may have the names of others.
+      // A drill's backups may have the names of others.
       const same = offered.filter(
         point => damaged.has(nameOf(point)) && trees.get(nameOf(point)) === point.tree,
       )
-      // An off-site place gets its points from the backup machine, which knows those that must not go there.
+      // An off-site place gets its backups from the backup machine, which knows those that must not go there.
       const unlisted = isListed || !this.#isOwn() ? [] : missing(offered, present, retention.keep, retention)
       copies.push({ source, points: [...distinct(same), ...unlisted] })
     }

@@ -11,7 +11,7 @@ const RENEW_MINUTES = 0.5
 /** A daemon that has just started learns of readers when they renew their holds. */
 const UNKNOWN_MINUTES = 2 * RENEW_MINUTES
 
-/** `ReadHolds` knows the readers of the repositories that this machine may prune. restic's locks would keep new points out. */
+/** `ReadHolds` knows the readers of the repositories that this machine may prune. restic's locks would keep new backups out. */
 export class ReadHolds {
   readonly #context: Context
   readonly #turns = new KeyedTurns()
@@ -54,7 +54,7 @@ export class ReadHolds {
   }
 }
 
-/** `holdPoints` holds an app's points on each machine that may remove some, until it is disposed of. */
+/** `holdPoints` holds an app's backups on each machine that may remove some, until it is disposed of. */
 export async function holdPoints(
   { records, minuteMs }: Context,
   places: Places,

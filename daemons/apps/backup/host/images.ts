@@ -6,12 +6,12 @@ import type { Repository } from '../restic/host/repository.ts'
 import type { Context } from './context.ts'
 import { BACKUPS_FOLDER } from './places.ts'
 
-/** `imagesFolder` returns where the sent images of an app wait for its points. */
+/** `imagesFolder` returns where the sent images of an app wait for its backups. */
 export function imagesFolder({ root }: Context, name?: string): string {
   return `${root}${BACKUPS_FOLDER}/images${name === undefined ? '' : `/${name}`}`
 }
 
-/** `saveImages` keeps the files between points, so that restic reads each only once. */
+/** `saveImages` keeps the files between backups, so that restic reads each only once. */
 export async function saveImages(
   context: Context,
   name: string,
@@ -30,7 +30,7 @@ export async function saveImages(
   return folder
 }
 
-/** `getImage` takes a sent image from a point, if no machine has it any more. */
+/** `getImage` takes a sent image from a backup, if no machine has it any more. */
 export async function getImage(
   { images }: Context,
   { reference, isSent }: { reference: string; isSent: boolean },

@@ -10,7 +10,7 @@ import type { Context } from './context.ts'
 import { imagesFolder } from './images.ts'
 import { CLUSTER } from './places.ts'
 
-/** `Job` is all that a point needs to know of its app. */
+/** `Job` is an app to back up, with all that a backup needs to know of it. It is not a service that runs as a job. */
 export interface Job {
   name: string
   head: Head
@@ -27,7 +27,7 @@ export function jobOf(app: AppState | undefined, machineId: string): Job | undef
     : undefined
 }
 
-/** `Jobs` keeps a copy on disk, so that points are also made while etcd is away. */
+/** `Jobs` lists the apps that this machine backs up. It keeps a copy on disk, so that backups go on while etcd is away. */
 export class Jobs {
   readonly #context: Context
   readonly #folder: string
@@ -66,7 +66,7 @@ export class Jobs {
         continue
       this.#saved.set(job.name, index)
       await mkdir(this.#folder, { recursive: true, mode: 0o700 })
-      // A full disk does not stop the point.
+      // A full disk does not stop the backup.
       await replaceFile(`${this.#folder}/${job.name}.json`, JSON.stringify(job), { mode: 0o600 }).catch(
         () => {},
       )

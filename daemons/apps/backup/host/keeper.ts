@@ -26,15 +26,15 @@ const RETRY_MINUTES = 5
 /** Pruning, and the offer of a former backup machine, are tried again after this long. */
 const OFFER_MINUTES = 60
 
-/** `Opened` tells a home where its next point goes on. */
+/** `Opened` tells a home where its next backup goes on. */
 export interface Opened {
-  /** The ID of the newest whole point in the repository. */
+  /** The ID of the newest whole backup in the repository. */
   parent?: string | undefined
-  /** The newest point that is known, in any place. */
+  /** The newest backup that is known, in any place. */
   newest?: Point | undefined
 }
 
-/** `Keeper` is the backup machine of some apps: it sends their points off-site, and forgets old ones. */
+/** `Keeper` is this machine as the backup machine of some apps: it copies their backups off-site, and prunes old ones. */
 export class Keeper {
   /** Copies and pruning take turns, since a copy reads without a lock. */
   readonly turns = new Turns()
@@ -80,7 +80,7 @@ export class Keeper {
     )
   }
 
-  /** Returns the repositories that this machine looks after. The home writes to the first. */
+  /** Returns the repositories that this machine maintains. The home writes to the first. */
   async repositoriesOf(app: string): Promise<Repository[]> {
     const { records } = this.#context
     const [offsite, { isDirect = false } = {}] = [writableOffsite(records), records.get(`home.${app}`)]
@@ -92,7 +92,7 @@ export class Keeper {
     ]
   }
 
-  /** Returns the app's repositories that this machine does not look after, such as that of a former backup machine. */
+  /** Returns the app's repositories that this machine does not maintain, such as that of a former backup machine. */
   async othersOf(app: string): Promise<Repository[]> {
     const { records, machine } = this.#context
     const [sites, { offsite, isTrial } = {}] = [await this.#places.sites(), records.get('settings')]
@@ -105,11 +105,11 @@ export class Keeper {
     ]
   }
 
-  /** Makes sure that the repository for a home's points exists. */
+  /** Makes sure that the repository for a home's backups exists. */
   async open(app: string, isDirect: boolean): Promise<Opened> {
     const { offsite } = this.#context.records.get('settings') ?? {}
     let known: Stored[] = []
-    // Another place has the chunker of the app's points, and their last number.
+    // Another place has the chunker of the app's backups, and their last number.
     const like = async (): Promise<Repository | undefined> => {
       const sites = (await this.#places.sites().catch(() => [])).filter(site =>
         site.repositories.includes(app),
@@ -129,6 +129,7 @@ export class Keeper {
     return { parent: points[0]?.id, newest: newest && bare(newest) }
   }
 
+  /** Copies off-site, prunes and hands over whatever is due. */
   async look(): Promise<void> {
     const { minuteMs } = this.#context
     for (const app of this.apps()) {
@@ -141,7 +142,7 @@ export class Keeper {
     for (const app of await this.#shelf.apps()) await this.#handOver(app)
   }
 
-  /** Sends the points that are due off-site, the newest first. @throws UserError */
+  /** Sends the backups that are due off-site, the newest first. @throws UserError */
   copy(app: string): Promise<void> {
     return this.turns.take(async () => {
       const { records } = this.#context
@@ -174,7 +175,7 @@ export class Keeper {
     })
   }
 
-  /** Copies the points of a former backup machine, which may then delete its own. */
+  /** Copies the backups of a former backup machine, which may then delete its own. */
   collect(app: string, from: Machine, isKept = false): Promise<CollectAnswer> {
     return this.turns.take(async () => {
       if (!this.apps().includes(app)) throw new UserError(`this is not the backup machine of ${app}`)
@@ -209,7 +210,7 @@ export class Keeper {
       // The first copy, and the history that follows it, are not repeated each month.
       const isRoutine = last && newest && due.every(point => newestFirst(point, last) < 0)
       if (isRoutine) await this.#meter.begin(app, repository, last)
-      // One point that cannot be read must not keep the others from leaving this machine.
+      // One backup that cannot be read must not keep the others from leaving this machine.
       const failure = newest && (await repository.copyEach(own, [newest]))
       const noteNewest = async (sent: readonly Stored[]): Promise<void> => {
         const [point] = [...sent].sort(newestFirst)
@@ -229,7 +230,7 @@ export class Keeper {
     }
   }
 
-  /** A repository that has had points is never recreated: its disk may only be unmounted. */
+  /** A repository that has had backups is never recreated: its disk may only be unmounted. */
   async #openOffsite(
     app: string,
     like: Repository | undefined,
@@ -268,7 +269,7 @@ export class Keeper {
     throw new UserError(reasons.join('; '))
   }
 
-  /** `#watchRoom` reports a crowded disk, and tells whether it is one. No point is forgotten for room. */
+  /** `#watchRoom` reports a crowded disk, and tells whether it is one. No backup is forgotten for room. */
   async #watchRoom(app: string): Promise<boolean> {
     const { records, minuteMs } = this.#context
     const [usage, { room }] = [await this.#shelf.usage(), this.recordOf(app)]

@@ -17,7 +17,7 @@ const CERTIFICATE_SECONDS = 400 * 86_400
 
 type Create = (key: Buffer, value: Buffer) => Promise<unknown>
 
-/** `writeKeys` gives a new cluster the keys of a point. A key that exists stays, unless it is a trial's and `replaces` is set. */
+/** `writeKeys` gives a new cluster the keys of a backup. A key that exists stays, unless it is a trial's and `replaces` is set. */
 export async function writeKeys(
   context: Context,
   repository: Repository,
@@ -81,7 +81,7 @@ export async function keyLines(context: Context, repository: Repository, id: str
   return lines
 }
 
-/** `readKeysBack` fails for a point whose keys are damaged, before any of them is written. @throws ResticError */
+/** `readKeysBack` fails for a backup whose keys are damaged, before any of them is written. @throws ResticError */
 export async function readKeysBack(repository: Repository, id: string): Promise<void> {
   for (const api of await apisIn(repository, id)) await repository.readBack(id, `/${keysFile(api)}`)
 }

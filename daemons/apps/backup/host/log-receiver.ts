@@ -13,12 +13,12 @@ import type { Keeper } from './keeper.ts'
 import { LOGS_FOLDER } from './places.ts'
 import type { Shelf } from './shelf.ts'
 
-/** A home asks for a point at an eighth of this, so it is reached only while points fail. */
+/** A home asks for a backup at an eighth of this, so it is reached only while backups fail. */
 const LOG_BYTES_MAX = 8 * 2 ** 30
 /** A home sends a frame each second. */
 const SILENCE_MS_MAX = 10_000
 
-/** `LogReceiver` receives the logs of the apps whose backup machine this is, and drops what their points have. */
+/** `LogReceiver` receives the logs of the apps whose backup machine this is, and drops what their backups have. */
 export class LogReceiver {
   readonly store: LogStore
   readonly #context: Context
@@ -48,7 +48,7 @@ export class LogReceiver {
     return logRoutes({ store: this.store, admit, signal })
   }
 
-  /** Says how far the log brings a point. That of an older point may lack its start, unless a transfer has held it. */
+  /** Says how far the log brings a backup. That of an older backup may lack its start, unless a transfer has held it. */
   async offer(app: string, point: PointName): Promise<StoredLog[]> {
     const { records, store } = this.#context
     const { generation = 0, number = 0 } = records.get(`home.${app}`)?.last ?? {}
@@ -58,7 +58,7 @@ export class LogReceiver {
       : await this.store.logsFor(app, point)
   }
 
-  /** It also serves a former backup machine, which keeps its log until the next point is on the new one. */
+  /** It also serves a former backup machine, which keeps its log until the next backup is on the new one. */
   async reconcile(): Promise<void> {
     const { records } = this.#context
     const { remover, inUse } = this.#keeper
@@ -91,7 +91,7 @@ export class LogReceiver {
     await this.#keeper.note(app, { silence: { point, ...(at > 0 && { at }), isHomeUp } })
   }
 
-  /** A log must not make this machine refuse points. */
+  /** A log must not make this machine refuse backups. */
   async #requireRoom(app: string): Promise<void> {
     const { name } = this.#context.machine
     if (spareBytes(await this.#shelf.usage(), CROWDED_PART) <= 0)

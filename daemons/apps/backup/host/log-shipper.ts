@@ -35,19 +35,19 @@ interface Followed {
   /** The subject and the time of the last search for databases. */
   search?: { of: string; at: number }
   followers: Map<string, Follower>
-  /** By place, since when and why a database has no stream that serves a point. */
+  /** By place, since when and why a database has no stream that serves a backup. */
   waits: Map<string, { since: number; why?: string }>
 }
 
-/** `LogShipper` runs a follower for each database of the apps whose home this is, and asks for the points that they need. */
+/** `LogShipper` runs a follower for each database of the apps whose home this is, and asks for the backups that they need. */
 export class LogShipper {
   readonly #context: Context
   readonly #maker: Maker
   readonly #jobs: Jobs
   readonly #turns = new Turns()
   readonly #apps = new Map<string, Followed>()
-  /** By app. It never ends while the point is being made. */
-  readonly #rests = new Map<string, Backoff>()
+  /** By app. It never ends while the backup is being made. */
+  readonly #backoffs = new Map<string, Backoff>()
 
   constructor(context: Context, maker: Maker, jobs: Jobs) {
     this.#context = context
@@ -66,7 +66,7 @@ export class LogShipper {
         !signal.aborted &&
         isFollowed(policyOf(records.get('settings'), name)) &&
         this.#recordOf(name) !== undefined &&
-        // Without a quorum the log goes on, as points do.
+        // Without a quorum the log goes on, as backups do.
         (apps === undefined || jobs.some(job => job.name === name))
       for (const name of new Set([...this.#apps.keys(), ...records.apps()]))
         if (!isWanted(name)) await this.#end(name).then(() => this.#note(name, undefined))
@@ -94,7 +94,7 @@ export class LogShipper {
           ? 'no other machine takes its backups'
           : undefined
     try {
-      // A transfer raises the generation, and the streams of the point that it restores must go on until the services stop.
+      // A transfer raises the generation, and the streams of the backup that it restores must go on until the services stop.
       if (head.transfer === undefined && generation >= (head.generation ?? 0))
         await this.#syncFollowers(job, lack === undefined)
     } finally {
@@ -155,7 +155,7 @@ export class LogShipper {
           log(`${name}: PostgreSQL in ${printable(placeText(place))} needs a new backup, because ${why}`)
           app.waits.set(place, { since: app.waits.get(place)?.since ?? Date.now(), why })
         }
-        // The timed look reports a failure.
+        // The next timed run reports a failure.
         void this.reconcile().catch(() => {})
       },
     })
@@ -165,7 +165,7 @@ export class LogShipper {
     const [{ state }, record] = [followers.get(place)!, this.#recordOf(name)]
     if (state.kind === 'refused') return { place, state: 'refused', why: state.why }
     if (state.kind === 'stopped') {
-      // A database whose stream has broken off has lost something until a point has it as it stays.
+      // A database whose stream has broken off has lost something until a backup has it as it stays.
       if ((waits.get(place)?.since ?? 0) <= (record?.last?.at ?? 0)) waits.delete(place)
       return waits.has(place) ? { place, state: 'waiting', ...waits.get(place) } : { place, state: 'stopped' }
     }
@@ -191,7 +191,7 @@ export class LogShipper {
 
   #askForPoint(job: Job, { followers }: Followed): void {
     const { minuteMs } = this.#context
-    const [record, rest] = [this.#recordOf(job.name), this.#rests.get(job.name)]
+    const [record, backoff] = [this.#recordOf(job.name), this.#backoffs.get(job.name)]
     const isNeeded = followers
       .values()
       .some(
@@ -203,15 +203,15 @@ export class LogShipper {
       )
     if (
       !isNeeded ||
-      performance.now() < (rest?.until ?? 0) ||
+      performance.now() < (backoff?.until ?? 0) ||
       !['running', 'failed'].includes(job.head.phase)
     )
       return
-    this.#rests.set(job.name, { count: 0, until: Number.POSITIVE_INFINITY })
+    this.#backoffs.set(job.name, { count: 0, until: Number.POSITIVE_INFINITY })
     const end = (): void => {
-      // The wait for the points of other apps does not count.
+      // The wait for the backups of other apps does not count.
       const [now, { tookMs = 0 } = {}] = [performance.now(), this.#recordOf(job.name)]
-      this.#rests.set(job.name, backoffAfter(rest, now - tookMs, now, minuteMs))
+      this.#backoffs.set(job.name, backoffAfter(backoff, now - tookMs, now, minuteMs))
     }
     // The maker records and logs a failure.
     void this.#maker.point(job, { cause: 'timer' }).then(end, end)

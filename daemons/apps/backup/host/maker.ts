@@ -21,13 +21,14 @@ import { problemOf, reasonOf, runWorker } from './work.ts'
 
 /** A backup machine may be away this long before another is chosen. It may only be restarting. */
 const AWAY_MINUTES_MAX = 30
-/** Points that are due this soon share the snapshot of one that is due now. */
+/** Backups that are due this soon share the snapshot of one that is due now. */
 const EARLY_MINUTES = 3
-/** Points are made one at a time. The worker's unit knows this folder too. */
+/** Backups are made one at a time. The worker's unit knows this folder too. */
 const STAGE_FOLDER = '/var/cache/backups-stage'
 const FAILURES_BEFORE_CHECK = 3
 const RETRIED: readonly (number | undefined)[] = [STATUS.unknownId, STATUS.absent, STATUS.full]
 
+/** `Wish` has the options of one backup. */
 export interface Wish {
   cause: Point['cause']
   /** No container runs, so neither snapshot nor pause is needed. */
@@ -50,7 +51,7 @@ interface Prepared extends Pick<Outcome, 'isComplete'> {
   isRoutine: boolean
 }
 
-/** `Maker` makes the points of the apps whose home is this machine. */
+/** `Maker` is the backup scheduler of a home: it backs up the apps whose data is on this machine. */
 export class Maker {
   readonly #context: Context
   readonly #places: Places
@@ -67,7 +68,7 @@ export class Maker {
     this.#jobs = jobs
   }
 
-  /** Makes the timed points that are due. */
+  /** Makes the timed backups that are due. */
   look(): Promise<void> {
     return this.#turns.take(async () => {
       const { records, minuteMs } = this.#context
@@ -78,7 +79,7 @@ export class Maker {
         const policy = policyOf(records.get('settings'), job.name)
         const everyMs = everyOf(policy, record, minuteMs)
         if (everyMs === 0 || !['running', 'failed'].includes(job.head.phase)) continue
-        // A failover waits for a point of the revision that runs, since an older one would undo the deploy.
+        // A failover waits for a backup of the revision that runs, since an older one would undo the deploy.
         const isAwaited = Boolean(policy.failoverMs) && !hasPointOf(record, job.revision)
         const isUrgent = (isAwaited || this.#isAfterDamage(job.name, record)) && record.failures === 0
         const wasFrozen = this.#frozenInVain.has(job.name)
@@ -94,7 +95,7 @@ export class Maker {
     })
   }
 
-  /** Makes a point now. @throws UserError */
+  /** Makes a backup now. @throws UserError */
   point(job: Job, options: Wish): Promise<Outcome> {
     return this.#turns.take(async () => {
       let [outcome] = await this.#make([job], options)
@@ -131,7 +132,7 @@ export class Maker {
     return outcomes
   }
 
-  /** `#runWorker` ends when the data of an app is about to be deleted: a point of half of it would become the newest. */
+  /** `#runWorker` ends when the data of an app is about to be deleted: a backup of half of it would become the newest. */
   #runWorker(order: Order & { kind: 'points' }, { progress }: Wish): Promise<Results['points']> {
     const { store } = this.#context
     const deleted = new AbortController()
@@ -171,7 +172,7 @@ export class Maker {
         ...(result.status === STATUS.full && !old.isDirect && { isRefused: true }),
       }
       await records.put(`home.${job.name}`, { ...old, ...failed, triedAt })
-      // A damaged index fails each point until a check rebuilds it. If the machine is away, the daily one remains.
+      // A damaged index fails each backup until a check rebuilds it. If the machine is away, the daily one remains.
       if (result.status === 1 && failed.failures === FAILURES_BEFORE_CHECK && old.on !== undefined)
         await this.#places.ask(old.on, job.name, 'suspect').catch(() => {})
       return result
@@ -215,7 +216,7 @@ export class Maker {
       record = defined<HomeRecord>({ ...fresh, home: machine, generation, on, last, bytes, number })
     }
     const isOff = everyOf(policyOf(settings, name), record, minuteMs) === 0
-    // Points that are turned on again are not overdue at once.
+    // Backups that are turned on again are not overdue at once.
     const since = (record.isOff && !isOff) || isAhead(record.since, Date.now()) ? Date.now() : record.since
     const generation = Math.max(record.generation, head.generation ?? 0)
     record = defined<HomeRecord>({ ...record, generation, since, isOff: isOff || undefined })
@@ -223,7 +224,7 @@ export class Maker {
     return record
   }
 
-  /** Only etcd's leader can tell that this machine's data is still the app's, and so may get the newest points. */
+  /** Only etcd's leader can tell that this machine's data is still the app's, and so may get the newest backups. */
   async #requireHome(app: string): Promise<void> {
     const { store, machine } = this.#context
     if ((await store.read(app))?.head.home?.id !== machine.id)
@@ -252,7 +253,7 @@ export class Maker {
     if (on?.id === record.home.id && !isDirect)
       notes.push('its backups are on its own disk, and would be lost with it')
     if (this.#recordOf(app) === undefined) throw new UserError(`${app} has another home now`)
-    // The number is spent first: a point may become whole although this daemon never hears of it.
+    // The number is spent first: a backup may become whole although this daemon never hears of it.
     await records.put(`home.${app}`, { ...record, notes, begunAt: Date.now() })
     const point = { number, generation, revision: revision.number, cause }
     const order = {
@@ -272,7 +273,7 @@ export class Maker {
     return { order, point, keys: [...paths.keys()], isComplete, isRoutine }
   }
 
-  /** `#chooseRepository` returns the repository for the next point, and the record with its parent and number. */
+  /** `#chooseRepository` returns the repository for the next backup, and the record with its parent and number. */
   async #chooseRepository(app: string, old: HomeRecord, isUrgent: boolean) {
     const { on, full } = await this.#backupMachineOf(app, old, isUrgent)
     const offsite = on.id === old.home.id ? writableOffsite(this.#context.records) : undefined
@@ -284,7 +285,7 @@ export class Maker {
       ? old
       : await this.#places.ask<Opened>(on, app, 'open', { isDirect })
     let { generation } = old
-    // etcd has lost the record, and the points of the present data must still come first.
+    // etcd has lost the record, and the backups of the present data must still come first.
     if (old.number === undefined && newest !== undefined && newest.generation >= generation) {
       await this.#requireHome(app)
       generation = newest.generation + 1

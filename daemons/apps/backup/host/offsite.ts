@@ -1,4 +1,4 @@
-// The choice of the off-site place, and the daily look at whether it is protected.
+// The choice of the off-site place, and the daily check of whether it is protected.
 
 import type { Offsite } from '#lib/apps/backup/offsite.ts'
 import type { Protection } from '#lib/apps/backup/protection.ts'

@@ -9,18 +9,18 @@ import type { Places } from './places.ts'
 import { PointReader } from './reader.ts'
 import { reasonOf } from './work.ts'
 
-/** A point that was read longer ago proves nothing, and is read again after a day. */
+/** A backup that was read longer ago proves nothing, and is read again after a day. */
 const FRESH_MINUTES = 10
 
 /**
- * `OldData` lets old data be deleted only when its point has been read back. A point stores nothing that its repository
+ * `OldData` lets old data be deleted only when its backup has been read back. A backup stores nothing that its repository
  * seems to have, so one that was made a minute ago may share damage that is weeks old.
  */
 export class OldData {
   readonly #context: Context
   readonly #places: Places
   readonly #replacement: Replacement
-  /** By app and generation: whether the point was sound, and when it was read. */
+  /** By app and generation: whether the backup was sound, and when it was read. */
   readonly #reads = new Map<string, { isSound: boolean; at: number }>()
 
   constructor(context: Context, places: Places, replacement: Replacement) {
@@ -29,12 +29,12 @@ export class OldData {
     this.#replacement = replacement
   }
 
-  /** Tells whether the point of some old data has failed to be read. */
+  /** Tells whether the backup of some old data has failed to be read. */
   isDoubted(app: string, generation: number): boolean {
     return this.#reads.get(`${app} ${generation}`)?.isSound === false
   }
 
-  /** Reads the points of old data that could be deleted otherwise. */
+  /** Reads the backups of old data that could be deleted otherwise. */
   async verify(): Promise<void> {
     const { store, records, minuteMs } = this.#context
     for (const app of await this.#replacement.apps()) {

@@ -35,7 +35,7 @@ export async function pauseNotes(
   const answers = await Promise.all(
     machines.map(async ({ name, ip }) => {
       const peer = { name, ...addressOf(ip), signal: AbortSignal.timeout(ANSWER_MS_MAX) }
-      // A machine that is away, or runs an earlier release, says so with its first point.
+      // A machine that is away, or runs an earlier release, says so with its first backup.
       const snapshots = await call<Snapshots>(peer, `${BACKUPS_PATH}/snapshots`, { paths }).catch(
         () => undefined,
       )

@@ -43,6 +43,7 @@ export interface SiteFacts extends Pick<MachineRow, 'state' | 'old' | 'lost'> {
   logs?: string[]
 }
 
+/** `Site` is a machine, with what it reports about its repositories and its free room. */
 export type Site = Machine & SiteFacts
 
 /** `folderOf` returns where a repository lies in any place. */
@@ -50,7 +51,7 @@ export function folderOf(name: string): string {
   return name === CLUSTER ? 'cluster' : `apps/${name}${SERVERS_WORDS.includes(name) ? '.app' : ''}`
 }
 
-/** `Places` opens the repositories of machines and of the off-site place, and asks other machines. */
+/** `Places` is the client of all restic repositories, on machines and off-site. It also calls other machines' routes. */
 export class Places {
   readonly #context: Context
 

@@ -21,7 +21,7 @@ import type { Places, Site } from './places.ts'
 import { PointReader } from './reader.ts'
 import { planReplay, type Replay } from './replay.ts'
 
-/** `logAt` is the time up to which the log of PostgreSQL is laid over the point. */
+/** `logAt` is the time up to which the log of PostgreSQL is laid over the backup. */
 type ChangeHead = (head: Head, times: { pointAt: number; logAt?: number | undefined }) => Promise<Head>
 
 /** `machineNamed` returns a machine that is up. @throws UserError */
@@ -66,7 +66,7 @@ export async function targetRefusals(
   ]
 }
 
-/** A point that is listed as damaged is tried all the same: it may need none of the damaged part of a pack. */
+/** A backup that is listed as damaged is tried all the same: it may need none of the damaged part of a pack. */
 function damageNotes(catalogue: Catalogue, app: string, point: Found, allowsDamage: boolean): string[] {
   const [{ damaged = [], number }, older] = [point, olderThan(catalogue, app, point)]
   if (allowsDamage) return ['files that are damaged in every place are left out, and named at the end']
@@ -157,7 +157,7 @@ export class Planner {
     return await this.#finish(name, app, planned, { notes, refusals }, order)
   }
 
-  /** `#replay` adds PostgreSQL's log to a plan, unless the user has named the point. An order names it in any case. */
+  /** `#replay` adds PostgreSQL's log to a plan, unless the user has named the backup. An order names it in any case. */
   async #replay(
     request: TransferBody,
     planned: Planned,

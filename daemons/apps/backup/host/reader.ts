@@ -1,4 +1,4 @@
-// Reads a point from whichever place has it sound: docs/backups.md, "Damage".
+// Reads a backup from whichever place has it sound: docs/backups.md, "Damage".
 
 import { hasDrilled } from '#lib/apps/backup/drill.ts'
 import { nameOf, type Stored, shortName } from '#lib/apps/backup/points.ts'
@@ -14,7 +14,7 @@ import { reasonOf } from './work.ts'
 /** A message names so many of the damaged files. */
 const NAMED_MAX = 5
 
-/** `Copy` is a point in one place. */
+/** `Copy` is a backup in one place. */
 export interface Copy extends Stored {
   repository: Repository
   place: string
@@ -33,7 +33,7 @@ export class DamagedFiles extends UserError {
   }
 }
 
-/** `PointReader` holds an app's points until it is disposed of. It asks a further place only when the nearer have failed. */
+/** `PointReader` holds an app's backups until it is disposed of. It asks a further place only when the nearer have failed. */
 export class PointReader {
   readonly #context: Context
   readonly #places: Places
@@ -58,7 +58,7 @@ export class PointReader {
     this.#hold = hold
   }
 
-  /** @param name the full name of the point */
+  /** @param name the full name of the backup */
   static async open(context: Context, places: Places, app: string, name: string): Promise<PointReader> {
     const sites = await places.sites()
     return new PointReader(context, places, app, name, sites, await holdPoints(context, places, app, sites))
@@ -120,7 +120,7 @@ export class PointReader {
   async *#copies(): AsyncGenerator<Copy> {
     const sources = await sourcesOf(this.#context, this.#places, this.#app, this.#sites)
     const isOffsite = ({ name }: Source): number => Number(name === OFFSITE)
-    // The real cluster may have given its point the name of one of a drill. Then the real one is meant.
+    // The real cluster may have given its backup the name of one of a drill. Then the real one is meant.
     if (hasDrilled(this.#context.records.get('settings'), this.#app))
       sources.sort((a, b) => isOffsite(b) - isOffsite(a))
     const damaged: Copy[] = []

@@ -80,7 +80,7 @@ export async function recoverBefore(
   body.todo = [...secrets, ...todoOf(entries, { ...manifest, keys: {} }, [])]
   body.digest = hash('sha256', [point.id, ...entries.map(({ stored }) => stored?.id)].join())
   if (isPlan) return body
-  // An intruder with a login to the source must not slip a point in between the plan and the yes.
+  // An intruder with a login to the source must not slip a backup in between the plan and the yes.
   if (request.digest !== body.digest)
     throw new UserError('the backups have changed since the plan', 'run the command again, and read its plan')
   if (writableOffsite(context.records)?.url !== to.url)
@@ -111,7 +111,7 @@ async function requireNewCluster(
       'this cluster has the password of the old backups, or has been recovered from some',
       way,
     )
-  // The points of an undeployed app might have the name of one that is recovered, and be taken for it.
+  // The backups of an undeployed app might have the name of one that is recovered, and be taken for it.
   const names = new Set([...apps.map(({ name }) => name), ...store.unreadable().keys(), ...records.apps()])
   if (recovery === undefined && names.size > 0)
     throw new UserError(
@@ -160,7 +160,7 @@ async function writeCluster(
   await records.change(settings => ({ ...settings, recovery: { ...settings.recovery!, hasKeys: true } }))
 }
 
-/** `copyPoint` puts the one point of the plan into the new place, from which the app is then restored as usual. */
+/** `copyPoint` puts the one backup of the plan into the new place, from which the app is then restored as usual. */
 async function copyPoint(
   { context, places, keeper }: Engine,
   { kit }: Source,
@@ -177,7 +177,7 @@ async function copyPoint(
   progress(`copying backup ${stored.number} of ${name} to ${fresh.access.place}`)
   await keeper.initOffsite(name, fresh, old)
   await fresh.copyFrom(old, [stored])
-  // A restore asks for a point by its name, which a forger chooses.
+  // A restore asks for a backup by its name, which a forger chooses.
   if ((await fresh.wholePoints())?.some(one => nameOf(one) === nameOf(stored) && one.tree !== stored.tree))
     throw new UserError(`${fresh.access.place} has another backup ${stored.number}`, 'choose an empty place')
 }

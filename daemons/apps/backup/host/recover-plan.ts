@@ -31,9 +31,9 @@ export interface Entry extends Pick<Planned, 'head'> {
   revision?: Revision | undefined
   /** The whole revision, in either case. */
   wanted: Revision
-  /** The name of the point that its data comes from. */
+  /** The name of the backup that its data comes from. */
   point?: string
-  /** That point, and the keys of its data. */
+  /** That backup, and the keys of its data. */
   stored?: Stored
   data?: string[]
   /** That of the head on which the plan rests. */
@@ -143,7 +143,7 @@ async function planData(
   }
 }
 
-/** `newestOf` reads an app's newest point, and adds a note for each doubt about it. @throws UserError */
+/** `newestOf` reads an app's newest backup, and adds a note for each doubt about it. @throws UserError */
 async function newestOf(
   context: Context,
   repository: Repository,
@@ -164,7 +164,7 @@ async function newestOf(
   const [point] = pointsBefore(points, before, name, notes)
   if (point === undefined)
     throw new UserError(`it has no backup off-site${beforeText(before)}`, 'deploy its Compose file')
-  // With `--before` no other point reaches the new place, so `restore` would find none.
+  // With `--before` no other backup reaches the new place, so `restore` would find none.
   const older =
     before === undefined ? olderThan({ points }, name, point) : ['an earlier --before takes an older backup']
   const manifest = await repository.manifest<AppManifest>(point.id).catch(error => {

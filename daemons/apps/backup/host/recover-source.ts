@@ -1,4 +1,4 @@
-// The points that `recover` finds at the off-site place.
+// The backups that `recover` finds at the off-site place.
 
 import { isDeepStrictEqual } from 'node:util'
 import { exactTime } from '#lib/apps/backup/break-in.ts'
@@ -18,7 +18,7 @@ import { readKeysBack } from './keys.ts'
 import { CLUSTER, type Places } from './places.ts'
 import { reasonOf } from './work.ts'
 
-/** The default retention keeps fewer points of the cluster's keys, so each is tried. */
+/** The default retention keeps fewer backups of the cluster's keys, so each is tried. */
 const OLDER_TRIED_MAX = 100
 
 /** `RecoverCall` is one request of `recover`. */
@@ -39,13 +39,13 @@ export interface Source {
   /** The highest generation at the place. */
   generation: number
   manifest: ClusterManifest
-  /** A line for each newer point that cannot be read. */
+  /** A line for each newer backup that cannot be read. */
   notes: string[]
-  /** Points that are dated at or after this time do not count. */
+  /** Backups that are dated at or after this time do not count. */
   before?: number | undefined
 }
 
-/** `openSource` reads the point of this number, or the newest. It passes over damaged ones. @throws UserError */
+/** `openSource` reads the backup of this number, or the newest. It passes over damaged ones. @throws UserError */
 export async function openSource(
   { context, places, progress }: RecoverCall,
   kit: Kit,
@@ -109,7 +109,7 @@ export function pointsBefore(
   return earlier
 }
 
-/** `beforeText` ends a sentence about a point that is lacking. */
+/** `beforeText` ends a sentence about a backup that is lacking. */
 export function beforeText(before: number | undefined): string {
   return before === undefined ? '' : ` from before ${exactTime(before)}`
 }

@@ -55,7 +55,7 @@ export async function beginApp(
   { repository, point }: Source,
 ): Promise<void> {
   const { store, records, images } = context
-  // The home of an app with data loads its images from the app's own point.
+  // The home of an app with data loads its images from the app's own backup.
   for (const reference of head!.transfer ? [] : sentImages(wanted)) {
     progress(`loading ${reference}`)
     await getImage(context, { reference, isSent: true }, repository, point.id)

@@ -89,7 +89,7 @@ export class Recovery {
     ]
     if (isPlan) return body
     const left = manifest.apps.filter(app => !app.isUndeployed && isDue(app.name)).map(({ name }) => name)
-    // Any restore that succeeds from now on ends an app's staleness, also one of an older point by hand.
+    // Any restore that succeeds from now on ends an app's staleness, also one of an older backup by hand.
     const awaited = [...(stale ?? [])].flatMap(([name, one]) => (one ? [[name, one] as const] : []))
     const read = { ...formerTrial?.read, ...Object.fromEntries(awaited) }
     const recovery = resumed && !formerTrial ? resumed : { read, point: point.number, left, hasKeys }
@@ -143,7 +143,7 @@ export class Recovery {
       generation,
       recovery,
     }))
-    // The tag tells the old cluster, if it ever runs again. A place that deletes nothing fails it, and the next point tells.
+    // The tag tells the old cluster, if it ever runs again. A place that deletes nothing fails it, and the next backup tells.
     if (!isTrial && source.generation < generation) {
       const { id } = source.point
       source.point = {

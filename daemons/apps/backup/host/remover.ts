@@ -20,7 +20,7 @@ import { reasonOf } from './work.ts'
 const JUMP_MS_MAX = 3_600_000
 const JUMP_WAIT_MINUTES = 24 * 60
 
-/** `retentionOf` returns what decides which points of an app, or of the cluster's keys, are kept. */
+/** `retentionOf` returns what decides which backups of an app, or of the cluster's keys, are kept. */
 export function retentionOf({ records, store }: Context, name: string): Retention {
   const { keep } = policyOf(records.get('settings'), name === CLUSTER ? '' : name)
   return {
@@ -46,7 +46,7 @@ export class Remover {
 
   /**
    * Forgets what retention no longer asks for, and returns a reason for each repository where it has not. It prunes also
-   * if there is nothing to forget: a refused point has left packs. An append-only place is left to its owner.
+   * if there is nothing to forget: a refused backup has left packs. An append-only place is left to its owner.
    */
   async expire(name: string, repositories: readonly Repository[]): Promise<string[]> {
     const reasons = new Set<string>()
@@ -74,7 +74,7 @@ export class Remover {
     return [...reasons]
   }
 
-  /** Forgets all points, or the damaged ones, at a user's command. It returns their number. @throws UserError */
+  /** Forgets all backups, or the damaged ones, at a user's command. It returns their number. @throws UserError */
   async forget(name: string, repository: Repository, which: 'all' | 'damaged'): Promise<number> {
     let count = 0
     const describeRemoval = async (): Promise<Removal> => {

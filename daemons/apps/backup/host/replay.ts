@@ -20,7 +20,7 @@ import type { Context } from './context.ts'
 import type { Places, Site } from './places.ts'
 import { reasonOf } from './work.ts'
 
-/** `Replay` is the part of a plan that is about the log. Without `log` the point is restored alone. */
+/** `Replay` is the part of a plan that is about the log. Without `log` the backup is restored alone. */
 export interface Replay {
   log?: Transfer['log']
   bytes: number
@@ -30,14 +30,14 @@ export interface Replay {
 
 interface Wanted {
   point: Point
-  /** The name of the point, as a user types it. */
+  /** The name of the backup, as a user types it. */
   word: string
   manifest: AppManifest
   sites: readonly Site[]
   homeId: string
 }
 
-/** `planReplay` finds the machine whose log reaches furthest beyond a point. */
+/** `planReplay` finds the machine whose log reaches furthest beyond a backup. */
 export async function planReplay(context: Context, places: Places, wanted: Wanted): Promise<Replay> {
   const { point, word, manifest, sites, homeId } = wanted
   const [{ app }, notes, now] = [manifest, [] as string[], Date.now()]
@@ -83,7 +83,7 @@ export async function planReplay(context: Context, places: Places, wanted: Wante
   }
 }
 
-/** `replayFrom` lays the log that a plan has promised over an unpacked point. @throws UserError, SiteAway */
+/** `replayFrom` lays the log that a plan has promised over an unpacked backup. @throws UserError, SiteAway */
 export async function replayFrom(
   { records, addressOf }: Context,
   places: Places,
@@ -103,7 +103,7 @@ export async function replayFrom(
     await layLog(files, stream.place, fetchFrames(peer, { app, password, stream, point }))
 }
 
-/** `replayHere` lays this machine's own log over a point for a test, and returns how far it reaches. @throws UserError */
+/** `replayHere` lays this machine's own log over a backup for a test, and returns how far it reaches. @throws UserError */
 export async function replayHere(
   store: LogStore,
   app: string,
@@ -131,7 +131,7 @@ async function logsOn(
   return within(keys, await places.ask<StoredLog[]>(machine, app, 'logs', { generation, number }))
 }
 
-/** A point may have skipped a datum whose stream had not ended yet. */
+/** A backup may have skipped a datum whose stream had not ended yet. */
 function within(keys: readonly string[], logs: readonly StoredLog[]): StoredLog[] {
   return logs.filter(({ stream }) => splitPlace(keys, stream.place) !== undefined)
 }

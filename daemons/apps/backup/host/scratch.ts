@@ -14,7 +14,7 @@ import type { Shelf } from './shelf.ts'
 import { RUN_FOLDER, runWorker } from './work.ts'
 
 const SCRATCH_FOLDER = `${BACKUPS_FOLDER}/scratch`
-/** A point that was unpacked for an export is removed if nobody has fetched it by then. */
+/** A backup that was unpacked for an export is removed if nobody has fetched it by then. */
 const UNUSED_MS_MAX = 10 * 60_000
 
 export interface Unpacked extends AsyncDisposable {
@@ -24,7 +24,7 @@ export interface Unpacked extends AsyncDisposable {
   manifest: AppManifest
 }
 
-/** `Scratch` unpacks points for tests and exports. */
+/** `Scratch` is the temporary folder into which backups are unpacked for restore tests and exports. */
 export class Scratch {
   readonly #context: Context
   readonly #shelf: Shelf
@@ -36,7 +36,7 @@ export class Scratch {
     this.#shelf = shelf
   }
 
-  /** A copy must not make this machine refuse points. */
+  /** A copy must not make this machine refuse backups. */
   async hasRoomFor(point: Stored): Promise<boolean> {
     return spareBytes(await this.#shelf.usage(), CROWDED_PART) > roomFor(point)
   }
@@ -47,7 +47,7 @@ export class Scratch {
     return this.#context.root + SCRATCH_FOLDER
   }
 
-  /** Unpacks all data of a point, and reads it back against its hashes. */
+  /** Unpacks all data of a backup, and reads it back against its hashes. */
   async unpack(repository: Repository, point: Stored, progress?: Progress): Promise<Unpacked> {
     const { root } = this.#context
     const [id, manifest] = [randomBytes(8).toString('hex'), await repository.manifest<AppManifest>(point.id)]
@@ -80,7 +80,7 @@ export class Scratch {
     return { id, folder, manifest, [Symbol.asyncDispose]: remove }
   }
 
-  /** Keeps a point for one call of `claim`. */
+  /** Keeps a backup for one call of `claim`. */
   offer(unpacked: Unpacked): void {
     this.#waiting.set(unpacked.id, unpacked)
     setTimeout(

@@ -29,7 +29,7 @@ const START_POLL_MS = 100
 const IDLE_MS = 60_000
 const NO_ROOM = 507
 
-/** `Shelf` holds this machine's repositories, and serves them by restic's server while others ask. */
+/** `Shelf` is the store of this machine's restic repositories. It serves them by restic's REST server while others ask. */
 export class Shelf {
   readonly #context: Context
   readonly #places: Places

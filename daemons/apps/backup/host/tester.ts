@@ -27,7 +27,7 @@ import { reasonOf } from './work.ts'
 const TEST_DAYS = 7
 /** Beyond its start period, a service gets this long to recover its data and pass. */
 const PASS_MINUTES_MAX = 10
-/** A container without a check must run for so many looks. */
+/** A container without a check must run for so many polls. */
 const STEADY_POLLS = 10
 const POLLS_PER_MINUTE = 60
 /** A user's test waits this long for other readers, who keep it from healing. */
@@ -37,14 +37,14 @@ function withoutLogAdvice(app: string, { number }: Stored): string {
   return `fleetctl restore ${app} ${number} restores the backup without the log`
 }
 
-/** `Tester` checks the repositories of a backup machine daily, and tries a restore weekly. */
+/** `Tester` runs the weekly restore tests of a backup machine, and checks its repositories daily. */
 export class Tester {
   readonly #context: Context
   readonly #keeper: Keeper
   readonly #scratch: Scratch
   readonly #logs: LogStore | undefined
   readonly #turns = new Turns()
-  /** The apps of which a point has failed to be read. */
+  /** The apps of which a backup has failed to be read. */
   readonly #suspects = new Set<string>()
   #areLeftoversRemoved = false
 
@@ -55,6 +55,7 @@ export class Tester {
     this.#logs = logs
   }
 
+  /** Runs the restore tests and the checks that are due. */
   async look(): Promise<void> {
     const dayMs = DAY_MINUTES * this.#context.minuteMs
     const isPast = (at: number, days: number): boolean => Math.abs(Date.now() - at) >= days * dayMs
@@ -69,7 +70,7 @@ export class Tester {
       }
       if (isDue()) await this.#using(app, async () => void (isDue() && (await this.#test(app))))
       const { checkedAt, damage } = this.#keeper.recordOf(app)
-      // The point that has read all files may have healed the older ones.
+      // The backup that has read all files may have healed the older ones.
       const isMended = damage !== undefined && damage.after >= 0 && this.#newest(app) > damage.after
       if (!isBusy && this.#context.records.isFresh && this.#suspects.delete(app))
         await this.#using(app, () => this.#check(app, 'all'))
@@ -78,12 +79,12 @@ export class Tester {
     }
   }
 
-  /** Has all of an app's repositories read at the next look. */
+  /** Has all of an app's repositories read at the next `look`. */
   suspect(app: string): void {
     if (this.#keeper.apps().includes(app)) this.#suspects.add(app)
   }
 
-  /** Tries the newest point now, and reads all of both repositories. */
+  /** Tries the newest backup now, and reads all of both repositories. */
   test(app: string, progress: Progress): Promise<void> {
     const { minuteMs, signal } = this.#context
     return this.#using(app, async () => {
@@ -129,7 +130,7 @@ export class Tester {
     await keeper.note(app, { checkedAt: Date.now(), damage })
   }
 
-  /** `#test` tells whether it has checked the repositories, which it does if the point cannot be unpacked. */
+  /** `#test` tells whether it has checked the repositories, which it does if the backup cannot be unpacked. */
   async #test(app: string, progress?: Progress): Promise<boolean> {
     const { records, machine, signal } = this.#context
     const test: RestoreTest = {

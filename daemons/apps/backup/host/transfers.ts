@@ -33,7 +33,7 @@ interface Result {
   point?: string | undefined
 }
 
-/** `Transfers` does the steps that the leader asks for. Each can be repeated, also while it runs. */
+/** `Transfers` takes the steps of restores and moves that the leader asks for. Each can be repeated, also while it runs. */
 export class Transfers {
   /** By app, the files that its last restore on this machine has left out. */
   readonly lost = new Map<string, string[]>()
@@ -51,7 +51,7 @@ export class Transfers {
     this.#replacement = replacement
   }
 
-  /** Makes the point before a deploy. */
+  /** Makes the backup before a deploy, which the route and this method call `guard`. */
   async guard(name: string, revision: number): Promise<Result> {
     const { machine, tools } = this.#context
     const app = await this.#wanted(name, ({ head }) => head.needsPoint === true && head.target === revision)
@@ -107,7 +107,7 @@ export class Transfers {
     if (isAtRest) await this.#untilEnded(app.name)
     const { point, isComplete } = await this.#maker.point(job, { cause: transfer!.kind, isAtRest })
     if (isAtRest) {
-      // A container that has started meanwhile may have written what the point lacks.
+      // A container that has started meanwhile may have written what the backup lacks.
       if ((await this.#writers(app.name)).length > 0)
         throw new UserError(`a container of ${app.name} has started again`)
       if (isComplete) await this.#replacement.noteSaved(app.name, generation)
@@ -115,7 +115,7 @@ export class Transfers {
     return { made: [], point: nameOf(point) }
   }
 
-  /** `#unpack` brings the transfer's point beside the data, over an earlier one if that is there. */
+  /** `#unpack` brings the transfer's backup beside the data, over an earlier one if that is there. */
   async #unpack(app: AppState, isAsked: (app: AppState) => boolean): Promise<void> {
     const { store, images, log } = this.#context
     const { name, head, revisions } = app
@@ -176,7 +176,7 @@ export class Transfers {
     )
   }
 
-  /** `#replay` adds what the unpacked point lacks of the transfer's log, if it has one. `at` is the point's time. */
+  /** `#replay` adds what the unpacked backup lacks of the transfer's log, if it has one. `at` is the backup's time. */
   async #replay({ name: app, head }: AppState, revision: Revision, at = 0): Promise<void> {
     const { log, point: word = '' } = head.transfer!
     if (log === undefined) return
@@ -195,7 +195,7 @@ export class Transfers {
     const { generation = 0, transfer } = head
     if (!(await this.#replacement.holds(name, generation, transfer!.point!))) await this.#unpack(app, isAsked)
     await this.#untilEnded(name)
-    // A home that is alive has written until now. The unpacked point has what the plan has promised without that.
+    // A home that is alive has written until now. The unpacked backup has what the plan has promised without that.
     await this.#replay(app, revisions.get(head.target)!).catch(error =>
       this.#context.log(
         `${name}: the last of PostgreSQL's log is left out: ${reasonOf(error, this.#context)}`,
@@ -203,7 +203,7 @@ export class Transfers {
     )
     await this.#wanted(name, isAsked)
     const made = new Set(await this.#replacement.swap(name, generation))
-    // Data that the point lacks stays on its home, unless it is missing there too.
+    // Data that the backup lacks stays on its home, unless it is missing there too.
     for (const key of head.home?.id === machine.id ? head.made : [])
       await data.checkData(name, head, [key]).then(
         () => made.add(key),

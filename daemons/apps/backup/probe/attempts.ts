@@ -61,7 +61,7 @@ export async function tryS3(ask: Ask): Promise<Finding> {
   const marker = versionOf(hiding)
   if (marker === undefined || marker === version) throw surprise('deleting', hiding)
   // Object Lock refuses with the same words as a policy, but never holds a delete marker. Its time runs from the
-  // writing of an object, and the newest point needs packs of any age.
+  // writing of an object, and the newest backup needs packs of any age.
   const unmarking = await ask('DELETE', { query: `versionId=${encoded(marker)}` })
   if (isDone(unmarking))
     return unknown('the login may delete versions, and only a lock holds new ones for a time')

@@ -14,9 +14,9 @@ export interface PointOrder {
   tags: string
   /** Without it, all files are read. */
   parent?: string | undefined
-  /** The content of the point's manifest. */
+  /** The content of the backup's manifest. */
   manifest: string
-  /** By its place in the point, the path of each datum. */
+  /** By its place in the backup, the path of each datum. */
   data: Record<string, string>
   /** The folder with the saved images. */
   images?: string | undefined
@@ -41,7 +41,7 @@ export interface Made {
   id: string
   at: number
   bytes: number
-  /** By its place in the point, the room that each datum takes on the disk. */
+  /** By its place in the backup, the room that each datum takes on the disk. */
   sizes?: Record<string, number>
   /** Why the app was paused; absent if it was not. */
   pauses?: string
@@ -51,9 +51,9 @@ export interface UnpackOrder {
   kind: 'unpack'
   access: Access
   id: string
-  /** Each `place` of the point becomes an entry of its own name in the folder `into`. */
+  /** Each `place` of the backup becomes an entry of its own name in the folder `into`. */
   parts: { place: string; into: string }[]
-  /** The ID of the point that is unpacked there already. */
+  /** The ID of the backup that is unpacked there already. */
   over?: string | undefined
   isVerified?: boolean
   /** Damaged files do not fail the order, and are named in its result. `rename` also takes their names from their remains. */
@@ -66,12 +66,13 @@ export interface KeysOrder {
   folder: string
 }
 
+/** `Order` is one request to the worker: to make backups, to unpack one, or to read etcd's keys. */
 export type Order = { kind: 'points'; dockerSocket: string; points: PointOrder[] } | UnpackOrder | KeysOrder
 
 export interface Results {
-  /** In the order of the points. */
+  /** In the order of the backups. */
   points: ((Made | Failed) & { tookMs: number })[]
-  /** `lost` has paths in the point. */
+  /** `lost` has paths in the backup. */
   unpack: { lost?: string[] }
   /** Notes on what could not be read. */
   keys: string[]

@@ -165,7 +165,7 @@ export class AppData {
     await this.#erasing(app, others => eraseLeftovers(app, head, { ...this.#options, others }))
   }
 
-  /** No other app may begin to share the data between the look and the deletion. */
+  /** No other app may begin to share the data between the check and the deletion. */
   #erasing(app: string, work: (others: Holding[]) => Promise<void>): Promise<void> {
     const { neighbours } = this
     return this.inTurn(app, () => neighbours.alone(async () => await work(await neighbours.of(app))))

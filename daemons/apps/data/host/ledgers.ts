@@ -17,15 +17,15 @@ export interface Ledger {
   staged?: { upload: string; paths: string[] }
   /** The last generation of the head in which this machine had the data, or was to get it. */
   generation?: number
-  /** A point that lies beside the data. It gets its name and ID as `source`, and `made`, once it is on disk. */
+  /** A backup that lies beside the data. It gets its name and ID as `source`, and `made`, once it is on disk. */
   unpacked?: { generation: number; parts: { key: string; path: string }[]; source?: string; made?: string[] }
   /** The generation of a swap that has begun and not ended. Some data may be old, and some new. */
   swappingIn?: number
   /** The last swap that has ended, with the keys that it has brought. */
   swapped?: { generation: number; made: string[] }
-  /** The generation in which a last point was made of all data, with no container running. */
+  /** The generation in which a last backup was made of all data, with no container running. */
   savedIn?: number
-  /** Data that was set aside. `isHeld` means that a whole point has all of it, `isOwn` that it was made for the app. */
+  /** Data that was set aside. `isHeld` means that a whole backup has all of it, `isOwn` that it was made for the app. */
   old?: { path: string; generation: number; isHeld: boolean; isOwn?: boolean }[]
 }
 

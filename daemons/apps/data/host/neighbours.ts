@@ -35,7 +35,7 @@ export class Neighbours {
     this.#pathOf = pathOf
   }
 
-  /** Runs a look at the other apps' data, and the step that relies on it, while no other app claims any. */
+  /** Runs a check of the other apps' data, and the step that relies on it, while no other app claims any. */
   alone<T>(work: () => Promise<T>): Promise<T> {
     return this.#turns.take(work)
   }

@@ -20,21 +20,21 @@ import { isInUse, meeting } from './neighbours.ts'
 import { setAside, withOld } from './old.ts'
 import { holdsAnything, STAGED } from './unpack.ts'
 
-/** etcd and the journal may share the disk, so a point never takes its last bytes. */
+/** etcd and the journal may share the disk, so a backup never takes its last bytes. */
 const FREE_BYTES_MIN = 256 << 20
 
-/** `Incoming` describes the data of a point. */
+/** `Incoming` describes the data of a backup. */
 export interface Incoming {
   app: string
   data: Datum[]
   /** By key, the mount point of the file system on which it was. */
   disks: Record<string, string>
   bytes: number
-  /** The `neededPaths`, which the point lacks. */
+  /** The `neededPaths`, which the backup lacks. */
   needs?: string[] | undefined
   /** This machine is the app's home already. */
   isAtHome?: boolean | undefined
-  /** The keys that the app shared with another app on the home that made the point. */
+  /** The keys that the app shared with another app on the home that made the backup. */
   shared?: string[] | undefined
 }
 
@@ -60,7 +60,7 @@ export function dataOf(keys: readonly string[], ...revisions: readonly Revision[
   })
 }
 
-/** `Replacement` puts a point in the place of an app's data. It renames what is in the way, and overwrites nothing. */
+/** `Replacement` puts a backup in the place of an app's data. It renames what is in the way, and overwrites nothing. */
 export class Replacement {
   readonly #options: Options
   readonly #ledgers: Ledgers
@@ -151,7 +151,7 @@ export class Replacement {
     const { data: store, volumes } = this.#options
     const { data, refusals } = await this.#sort(incoming)
     if (refusals.length > 0) throw new UserError(refusals.join('; '), 'choose another machine')
-    // The point has the files of an external volume too, and a new cluster lacks it.
+    // The backup has the files of an external volume too, and a new cluster lacks it.
     for (const datum of data)
       if (datum.kind === 'volume' && datum.isExternal && !(await volumes.inspectVolume(datum.name)))
         await volumes.createVolume({ Name: datum.name })
@@ -174,19 +174,19 @@ export class Replacement {
     return this.#change(app, ledger => ({ ...ledger, unpacked: { ...ledger.unpacked!, source, made } }))
   }
 
-  /** Records that a whole point has all of this machine's data as it stays. */
+  /** Records that a whole backup has all of this machine's data as it stays. */
   noteSaved(app: string, savedIn: number): Promise<void> {
     return this.#change(app, ledger => ({ ...ledger, savedIn, generation: savedIn }))
   }
 
-  /** Tells whether a point is unpacked whole for this generation, or has taken its place. */
+  /** Tells whether a backup is unpacked whole for this generation, or has taken its place. */
   async holds(app: string, generation: number, point: string): Promise<boolean> {
     const { swapped, unpacked } = await this.#ledgers.read(app)
     if (swapped?.generation === generation) return true
     return unpacked?.generation === generation && unpacked.source?.split(' ')[0] === point
   }
 
-  /** Gives the unpacked point its names, and returns its keys. After a crash at any step, the same call finishes the work. */
+  /** Gives the unpacked backup its names, and returns its keys. After a crash at any step, the same call finishes the work. */
   swap(app: string, generation: number): Promise<string[]> {
     return this.#options.data.inTurn(app, async () => {
       const before = await this.#ledgers.read(app)
@@ -254,7 +254,7 @@ export class Replacement {
    * Does the chores of `choresOf`.
    *
    * @param headOf returns the present head, if etcd answers
-   * @param isSound tells whether the point of the old data of a generation has just been read back
+   * @param isSound tells whether the backup of the old data of a generation has just been read back
    */
   tend(
     app: string,
@@ -312,7 +312,7 @@ export class Replacement {
   async #discard(app: string): Promise<void> {
     const { unpacked, ...ledger } = await this.#ledgers.read(app)
     if (unpacked === undefined) return
-    // The ledger goes first, so that half of a point is never taken for a whole one.
+    // The ledger goes first, so that half of a backup is never taken for a whole one.
     await this.#ledgers.save(app, { ...ledger, unpacked: { generation: 0, parts: unpacked.parts } })
     for (const { path } of unpacked.parts) await rm(path + STAGED, { recursive: true, force: true })
     await this.#ledgers.save(app, ledger)

@@ -26,7 +26,7 @@ interface RecordFile {
 /** `ImageRecords` holds the claims on this machine's pulled and sent images, by their `normalName`. */
 export class ImageRecords {
   #claims = new Map<string, Claim[]>()
-  /** As of the last look at etcd. */
+  /** As of the last read of etcd. */
   #named: Seen['named'] = new Map()
   /** Without one, the records are in memory only. */
   #file: RecordFile | undefined

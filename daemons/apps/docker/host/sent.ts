@@ -9,7 +9,7 @@ import { ImageRecords, type WatchedApps } from './records.ts'
 /** No revision names an image while its deploy still sends the others. It is kept this long, or until the next one. */
 const GRACE_MS = 6 * 3_600_000
 
-/** `SentImages` looks after the images on this machine that came without a registry. */
+/** `SentImages` manages the images on this machine that came without a registry. */
 export class SentImages {
   readonly #docker: Docker
   readonly #command: DockerCommand

@@ -14,7 +14,7 @@ import type { SystemFence } from './fence.ts'
 
 const GRANT_MS_MAX = 20_000
 const POLLS_PER_MINUTE = 60
-/** A container that waits for a lease says so after this many looks, and at each further minute. */
+/** A container that waits for a lease says so after this many polls, and at each further minute. */
 const QUIET_POLLS = 5
 
 /** `FencedHome` is this machine as the home of one app that fails over, or as its former home. */

@@ -15,7 +15,7 @@ export async function tryFailover(context: Context, app: AppState, lease: HomeLe
   const [older] = await olderThanFailover(context)
   if (older !== undefined) return unable(`${older} runs a release without failover`)
 
-  // A sent image is in the point.
+  // A sent image is in the backup.
   for (const { image, isAtHome } of app.revisions.get(app.head.good)?.services ?? [])
     if (isAtHome && !image.isSent)
       await images.fetch(image.reference).catch(error => {
@@ -28,7 +28,7 @@ export async function tryFailover(context: Context, app: AppState, lease: HomeLe
   return {
     kind: 'able',
     async begin(commit) {
-      // The point is chosen anew, since the home may have made one after the trial.
+      // The backup is chosen again, since the home may have made one after the check.
       await planner.restore(
         app.name,
         { home: machine.id, index: app.index },
@@ -42,7 +42,7 @@ export async function tryFailover(context: Context, app: AppState, lease: HomeLe
           const places = { from: lease.home, to: machine, generation: head.generation! }
           return {
             ...head,
-            // If the app does not start, its failure names the restore of this point, and not that of a later one.
+            // If the app does not start, its failure names the restore of this backup, and not that of a later one.
             point: head.transfer!.point!,
             failover: { at: Date.now(), ...places, pointAt, ...(logAt !== undefined && { logAt }) },
           }

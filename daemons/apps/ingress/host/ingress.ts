@@ -42,7 +42,7 @@ export interface IngressOptions {
   clock: Clock
   place: ProxyPlace
   dns?: Pick<Dns, 'readiness' | 'prove'>
-  /** How often held ports, the proxy and the certificates' times are looked at. */
+  /** How often held ports, the proxy and the certificates' times are checked. */
   lookMs: number
   log(line: string): void
 }

@@ -46,7 +46,7 @@ export class Monitor {
   readonly #ending = new AbortController()
   /** It resolves when the stream of events is open, and is unset when that ends. */
   #following: Promise<void> | undefined
-  /** The units whose containers are to be looked at. */
+  /** The units whose containers are to be inspected. */
   readonly #changed = new Set<string>()
   readonly #listeners = new Set<(unit: string) => void>()
   #hasInherited = false

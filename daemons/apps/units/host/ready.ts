@@ -9,15 +9,15 @@ import { closedLine, healthLine, verdictOf } from '../passed.ts'
 import { Inside } from './kernel.ts'
 import type { Mesh } from './mesh.ts'
 
-/** The interval between looks while Docker has no event about the container. */
+/** The interval between polls while Docker has no event about the container. */
 const POLL_MS = 1_000
 /** No event tells of a port that opens, so a closed one is tried this often. */
 const KNOCK_MS = 100
-/** After each this many looks at closed ports, the unit says so, and reads its ports again: a route may be corrected. */
+/** After each this many polls of closed ports, the unit says so, and reads its ports again: a route may be corrected. */
 const MISSES_TOLD = 10
 /** Optional ports may stay closed this long. */
 const OPTIONAL_MS_MAX = 60_000
-/** The output of a failing check is repeated after this many looks, to keep it among the unit's last lines. */
+/** The output of a failing check is repeated after this many polls, to keep it among the unit's last lines. */
 const HEALTH_POLLS = 30
 const CONNECT_MS_MAX = 2_000
 /** A container without a health check must still run this long after it has got its names. */
@@ -40,7 +40,7 @@ export interface Start {
   /** Gets the ID of a container that has its names, and has yet to stay up. */
   onServing?(container: string): void
   progress(line: string): void
-  /** Gets the line about closed ports, at each look. */
+  /** Gets the line about closed ports, at each poll. */
   onClosed(line: string): void
   /** Judges a container without a health check, once its port is open. It spaces its own requests. */
   answersWell?(details: ContainerDetails): Promise<boolean>
@@ -107,7 +107,7 @@ class Ports {
     return false
   }
 
-  /** Waits until the next look, or until a port opens. */
+  /** Waits until the next poll, or until a port opens. */
   async knock(details: ContainerDetails, signal: AbortSignal): Promise<void> {
     const { clock } = this.#start
     const endAt = clock.now() + POLL_MS

@@ -46,7 +46,7 @@ import { existing, operands } from './named.ts'
 
 const POLICY_FLAGS = ['every', 'keep', 'on', 'pause', ...NEWER_CHANGES] as const
 
-/** `backupPath` returns the path of some work on an app's points. */
+/** `backupPath` returns the path of some work on an app's backups. */
 export function backupPath(name: string, work: string): string {
   return `${BACKUPS_PATH}/apps/${encodeURIComponent(name)}/${work}`
 }
@@ -89,7 +89,7 @@ export async function backups(context: Context, appd: Appd): Promise<number> {
   return 0
 }
 
-/** `backup` makes a point, and returns 0 only if each place has it and its test has passed. */
+/** `backup` backs an app up now, and returns 0 only if each place has it and its test has passed. */
 export async function backup(context: Context, appd: Appd): Promise<number> {
   const { flags, io } = context
   const [word] = operands(context, 1, 1, 'backup APP')
@@ -117,7 +117,7 @@ export async function readKit(path: string): Promise<Kit> {
 async function list(name: string | undefined, { flags, io }: Context, appd: Appd): Promise<number> {
   const body = await appd.json<BackupsBody>('GET', BACKUPS_PATH)
   const machines = await appd.lines<MachineRow[]>(`${BACKUPS_PATH}/machines`, {})
-  // Points are most needed when something is broken, so they are listed without the state of failover.
+  // Backups are most needed when something is broken, so they are listed without the state of failover.
   const { apps } = await appd.json<AppsBody>('GET', '/v1/apps').catch(error => {
     io.err(linesText([`note: the state of failover is unknown: ${describeFailure(error) ?? error.message}`]))
     return { apps: [] as AppsBody['apps'] }

@@ -132,7 +132,7 @@ export async function follow(appd: Appd, begun: AppBody, { flags, io }: Context)
   const tellChecks = async (app: AppBody): Promise<void> => {
     if (mayTellMore(app)) tellOf(await appd.app(name))
   }
-  // The output of a check may have a time in it, and so differ at each look.
+  // The output of a check may have a time in it, and so differ at each poll.
   const tellOf = (app: AppBody | undefined): void => {
     for (const line of checkLines(app)) once(line.replaceAll(/\d+/g, '0'), line)
     for (const line of app?.pulls ?? []) once(line, `  ${line}`)

@@ -25,7 +25,7 @@ export async function rollback(context: Context, appd: Appd): Promise<number> {
   const plan = full ?? outlineOfRollback(app, request.revision)
   if (!(await mayProceed(context, rollbackLines(plan, app), 'Roll back?'))) return 0
 
-  // An older appd compares no plan, so this side looks again, and names the revision.
+  // An older appd compares no plan, so this side plans again, and names the revision.
   if (full === undefined && !hasSameRevisions(app, await existing(appd, app.name)))
     throw new Failure(`${app.name} has changed since the plan; run the command again to see the new one`)
   const send = () =>

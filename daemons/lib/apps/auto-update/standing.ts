@@ -123,7 +123,7 @@ export function clusterWaitsFor({ facts, down, lockHolders }: Machines, view: Fl
     !facts.has(one.name) || isRestarting(one) || view.unreachable?.has(one.id) === true
   const [away] = [...down, ...machines.filter(isAway).map(({ name }) => name)]
   if (away !== undefined) return `${away} to be up`
-  // A leader of an older release would go on without the point, and drop the last revision of a person.
+  // A leader of an older release would go on without the backup, and drop the last revision of a person.
   const [older] = [...facts].flatMap(([name, { knowsAutoUpdate }]) => (knowsAutoUpdate ? [] : name))
   if (older !== undefined) return `a newer release on ${older}`
   const windows = [...facts.values()].flatMap(({ windowLeftMs }) => windowLeftMs ?? [])

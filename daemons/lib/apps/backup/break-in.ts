@@ -69,7 +69,7 @@ export function unitLines(units: readonly UnitBody[]): string[] {
   ])
 }
 
-/** `revisionLines` shows what an app will run and open, and none of its secrets. @param data the keys in its point */
+/** `revisionLines` shows what an app will run and open, and none of its secrets. @param data the keys in its backup */
 export function revisionLines(revision: Revision, data: readonly string[]): string[] {
   const { deployed, services, choices, jobs = [] } = revision
   const lists = {

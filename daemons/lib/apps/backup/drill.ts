@@ -1,4 +1,4 @@
-// The points and data that `recover --trial` leaves behind: docs/protocols/apps-backup.md, "A drill".
+// The backups and data that `recover --trial` leaves behind: docs/protocols/apps-backup.md, "A drill".
 
 import type { Head } from '../head.ts'
 import { nameOf, newestFirst } from './points.ts'
@@ -6,18 +6,18 @@ import type { RecordSource } from './records.ts'
 import type { Settings } from './settings.ts'
 import type { Point } from './shapes.ts'
 
-/** `isOfDrill` tells whether a point on a machine was made before its cluster took the off-site place over. */
+/** `isOfDrill` tells whether a backup on a machine was made before its cluster took the off-site place over. */
 export function isOfDrill(settings: Settings | undefined, app: string, point: Point): boolean {
   const { drill = {} } = settings ?? {}
   return Object.hasOwn(drill, app) && newestFirst(point, { ...point, ...drill[app] }) >= 0
 }
 
-/** `hasDrilled` tells whether machines may have points of an app that only share their names with those off-site. */
+/** `hasDrilled` tells whether machines may have backups of an app that only share their names with those off-site. */
 export function hasDrilled(settings: Settings | undefined, app: string): boolean {
   return settings?.isTrial === true || Object.hasOwn(settings?.drill ?? {}, app)
 }
 
-/** `endsOfDrill` returns the last point that was begun of each app. */
+/** `endsOfDrill` returns the last backup that was begun of each app. */
 export function endsOfDrill(records: RecordSource): NonNullable<Settings['drill']> {
   return Object.fromEntries(
     records.apps().map(app => {
@@ -31,7 +31,7 @@ export function endsOfDrill(records: RecordSource): NonNullable<Settings['drill'
  * `isStale` tells whether an app of a drill lacks data that the real cluster has written. A drill of an older release
  * has not noted what it read, and so is stale.
  *
- * @param newest the newest point off-site; undefined accepts the one that was read
+ * @param newest the newest backup off-site; undefined accepts the one that was read
  */
 export function isStale(
   { read = {} }: NonNullable<Settings['recovery']>,

@@ -1,4 +1,4 @@
-// Which points go off-site under `--offsite-every`: docs/protocols/apps-backup.md, "The off-site interval".
+// Which backups go off-site under `--offsite-every`: docs/protocols/apps-backup.md, "The off-site interval".
 // It needs no memory of its own, so a new backup machine decides as the former one did.
 
 import { newestFirst } from './points.ts'
@@ -8,33 +8,33 @@ import type { Policy } from './settings.ts'
 import type { Point } from './shapes.ts'
 
 export interface IntervalScene extends Pick<Retention, 'pinned'> {
-  /** 0 if each point is sent. */
+  /** 0 if each backup is sent. */
   everyMs: number
   /** By the clock of the backup machine. */
   now: number
-  /** The start of the point that the home is making. */
+  /** The start of the backup that the home is making. */
   begunAt?: number | undefined
 }
 
-/** `offsiteEveryOf` returns the interval that is in force. It is 0 for a home that has no other place for its points. */
+/** `offsiteEveryOf` returns the interval that is in force. It is 0 for a home that has no other place for its backups. */
 export function offsiteEveryOf(policy: Policy, record: HomeRecord | undefined, minuteMs: number): number {
   return record?.isDirect ? 0 : ((policy.offsiteEveryMs ?? 0) / 60_000) * minuteMs
 }
 
-/** `isIntervalOver` tells whether no later point can fall into the interval of this one. */
+/** `isIntervalOver` tells whether no later backup can fall into the interval of this one. */
 export function isIntervalOver({ at }: Point, { everyMs, now, begunAt }: IntervalScene): boolean {
   if (everyMs === 0) return true
   const [own, present] = [intervalOf(at, everyMs), intervalOf(now, everyMs)]
-  // A home that has died leaves `begunAt` behind, so its point is awaited for one interval only.
+  // A home that has died leaves `begunAt` behind, so its backup is awaited for one interval only.
   const isAwaited = begunAt !== undefined && intervalOf(begunAt, everyMs) === own && present === own + 1
   return present !== own && !isAwaited
 }
 
 /**
- * `dueOffsite` leaves out the timed points that the interval passes over. It takes the last point of each interval,
- * because retention keeps the last of each period: so both places keep the same points, and can heal each other.
+ * `dueOffsite` leaves out the timed backups that the interval passes over. It takes the last backup of each interval,
+ * because retention keeps the last of each period: so both places keep the same backups, and can heal each other.
  *
- * @param offered the points of the backup machine, newest first
+ * @param offered the backups of the backup machine, newest first
  * @param present those that are off-site
  */
 export function dueOffsite<T extends Point>(
@@ -57,10 +57,10 @@ export function dueOffsite<T extends Point>(
       return false
     // The place is new, or the data has been restored or moved.
     if (!present.some(isKin)) return true
-    // The newest point waits only if another stands in for it. None does after a pause, or a jump of the home's clock.
+    // The newest backup waits only if another stands in for it. None does after a pause, or a jump of the home's clock.
     if (!all.some(isNewer)) return isIntervalOver(point, scene) || ![...present, ...due].some(isNear)
     if (!present.some(isNewer) || !present.some(isNear)) return true
-    // A point that ends an hour, a day or a month in the middle of an interval outlives the true last one, which was sent.
+    // A backup that ends an hour, a day or a month in the middle of an interval outlives the true last one, which was sent.
     const endAt = (interval + 1) * everyMs - WEEK_SHIFT_MS
     return Math.floor(point.at / HOUR_MS) === Math.floor((endAt - 1) / HOUR_MS)
   }

@@ -9,7 +9,7 @@ import type { Loss, Problem } from './shapes.ts'
 
 /** A log that is further behind is a trouble. */
 const LAG_MINUTES_MAX = 1
-/** So is one that has served no point for this long. A point of a large database takes some minutes. */
+/** So is one that has served no backup for this long. A backup of a large database takes some minutes. */
 const WAIT_MINUTES_MAX = 20
 
 interface Records {

@@ -1,4 +1,4 @@
-// The files of a point besides its data: docs/protocols/apps-backup.md, "Points".
+// The files of a backup besides its data: docs/protocols/apps-backup.md, "Points".
 
 import { UserError } from '../../errors.ts'
 import type { UnitBody } from '../../fleet/shapes.ts'
@@ -11,12 +11,12 @@ export const POINT_FILE = 'orlop-point.json'
 export const IMAGES_FOLDER = 'images'
 const FORMAT = 1
 
-/** `AppManifest` describes a point of an app. It has the app's secrets. */
+/** `AppManifest` describes a backup of an app. It has the app's secrets. */
 export interface AppManifest {
   app: string
   head: Head
   revision: Revision
-  /** The `keyOf` of each datum in the point. None lies within another. */
+  /** The `keyOf` of each datum in the backup. None lies within another. */
   data: string[]
   /** By key, the mount point of its file system. */
   disks: Record<string, string>
@@ -24,9 +24,9 @@ export interface AppManifest {
   shared?: string[]
 }
 
-/** `ClusterManifest` describes a point of the cluster's keys. */
+/** `ClusterManifest` describes a backup of the cluster's keys. */
 export interface ClusterManifest {
-  /** An app with data has its revision in its own points. `home` is a host name. */
+  /** An app with data has its revision in its own backups. `home` is a host name. */
   apps: { name: string; hasData: boolean; home?: string; isUndeployed?: boolean; revision?: Revision }[]
   /** The units of no app. */
   units: UnitBody[]

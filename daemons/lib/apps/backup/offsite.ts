@@ -32,7 +32,7 @@ export interface Offsite {
   cacert?: string
 }
 
-/** `Kit` is all that a new cluster, or plain restic, needs to read the backups. */
+/** `Kit` is the recovery kit: all that a new cluster, or plain restic, needs to read the backups. */
 export interface Kit {
   format: number
   password: string

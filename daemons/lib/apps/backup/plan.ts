@@ -31,10 +31,10 @@ export interface Scene {
   view: FleetView
   /** The machine that is to get the data. */
   home: Home
-  /** The highest generation of any point that is known. */
+  /** The highest generation of any backup that is known. */
   generation: number
   now: number
-  /** The home's record of the app's last point. */
+  /** The home's record of the app's last backup. */
   record?: Pick<HomeRecord, 'tookMs' | 'bytes'> | undefined
 }
 
@@ -45,7 +45,7 @@ export interface Planned extends Pick<TransferPlan, 'lines' | 'notes' | 'refusal
   revision?: Revision
 }
 
-/** `planRestore` takes an app's data back to a point, and its revision too unless `isDataOnly`. */
+/** `planRestore` takes an app's data back to a backup, and its revision too unless `isDataOnly`. */
 export function planRestore(scene: Scene, point: Point, manifest: AppManifest, isDataOnly: boolean): Planned {
   const { app, home, view, now } = scene
   const running = runningOf(app)
@@ -83,7 +83,7 @@ export function planRestore(scene: Scene, point: Point, manifest: AppManifest, i
   const touched = [
     ...new Set([...revision.services, ...(running?.services ?? [])].map(one => one.name)),
   ].sort()
-  // Work that runs once has filled the data of the point, if it was done by then.
+  // Work that runs once has filled the data of the backup, if it was done by then.
   const { done = [] } = isDataOnly ? {} : manifest.head
   const transfer: Transfer = {
     kind: 'restore',
@@ -130,7 +130,7 @@ export function planMove(scene: Scene & { app: AppState }): Planned {
   return { lines, notes, refusals, head: begun(scene, revision, touched, { kind: 'move', step: 'copy' }) }
 }
 
-/** `uncovered` names what services write that is in no point, because it is not on the home. */
+/** `uncovered` names what services write that is in no backup, because it is not on the home. */
 export function uncovered(revision: Revision): string[] {
   const keys = mountsOf(revision).flatMap(({ kind, key }) => (kind === 'unmanaged' ? key : []))
   return [...new Set(keys)].filter(key => !appPathsOf(revision).includes(key))
@@ -166,7 +166,7 @@ export function fitsHome(
 }
 
 /**
- * `estimateOf` goes by the last point, which has read the changed files too. Without one it reckons with all files.
+ * `estimateOf` goes by the last backup, which has read the changed files too. Without one it reckons with all files.
  *
  * @param passes a move reads them, and then unpacks them
  */

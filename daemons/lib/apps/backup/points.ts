@@ -1,19 +1,19 @@
-// A point is a snapshot of restic with our tags: docs/protocols/apps-backup.md, "Points".
+// A backup is a snapshot of restic with our tags: docs/protocols/apps-backup.md, "Points".
 
 import type { Point } from './shapes.ts'
 
 export const WHOLE = 'whole'
-/** It begins the tag of a point that a check has found damaged. */
+/** It begins the tag of a backup that a check has found damaged. */
 export const DAMAGED = 'damaged='
 const CAUSES: readonly string[] = ['timer', 'user', 'deploy', 'restore', 'move']
 
-/** `Stored` is a point in one repository. Its copy in another has another `id`. */
+/** `Stored` is a backup in one repository. Its copy in another has another `id`. */
 export interface Stored extends Point {
   id: string
   /** The size of its files. */
   bytes: number
   isWhole: boolean
-  /** It is the remains of a damaged point of the same name. */
+  /** It is the remains of a damaged backup of the same name. */
   isRepaired: boolean
   /** The hash of its files, which is the same in each repository. */
   tree?: string
@@ -64,34 +64,34 @@ export function parsePoints(json: string): Stored[] {
       return [{ id, number, generation, revision, cause, at, bytes, isWhole, isRepaired, ...more }]
     },
   )
-  // Healing leaves a point with two snapshots of the same files.
+  // Healing leaves a backup with two snapshots of the same files.
   const damaged = new Set(points.filter(({ marks }) => marks).map(nameOf))
   return points
     .map(point => (damaged.has(nameOf(point)) ? { ...point, isDamaged: true } : point))
     .sort(newestFirst)
 }
 
-/** `roomFor` returns what a point needs when it is unpacked. */
+/** `roomFor` returns what a backup needs when it is unpacked. */
 export function roomFor({ bytes, diskBytes = bytes }: Stored): number {
   return Math.min(bytes, diskBytes)
 }
 
-/** `distinct` keeps the first snapshot of each point. */
+/** `distinct` keeps the first snapshot of each backup. */
 export function distinct<T extends Point>(points: readonly T[]): T[] {
   return [...Map.groupBy(points, nameOf).values()].map(([first]) => first!)
 }
 
-/** `newestFirst` orders points. A former home that still runs has a lower generation, whatever its clock says. */
+/** `newestFirst` orders backups. A former home that still runs has a lower generation, whatever its clock says. */
 export function newestFirst(a: Point, b: Point): number {
   return b.generation - a.generation || b.number - a.number
 }
 
-/** `nameOf` names a point in every repository. */
+/** `nameOf` names a backup in every repository. */
 export function nameOf({ number, generation }: Point): string {
   return `${number}g${generation}`
 }
 
-/** `shortName` leaves out the generation, unless a newer point has the same number. */
+/** `shortName` leaves out the generation, unless a newer backup has the same number. */
 export function shortName(point: Point, all: readonly Point[]): string {
   const isHidden = all.some(
     ({ number, generation }) => number === point.number && generation > point.generation,
@@ -99,7 +99,7 @@ export function shortName(point: Point, all: readonly Point[]): string {
   return isHidden ? nameOf(point) : String(point.number)
 }
 
-/** `findPoint` takes either name, or `''` for the newest. The points are sorted. */
+/** `findPoint` takes either name, or `''` for the newest. The backups are sorted. */
 export function findPoint<T extends Point>(points: readonly T[], word: string): T | undefined {
   return points.find(point => ['', String(point.number), nameOf(point)].includes(word))
 }

@@ -11,10 +11,10 @@ const FORMAT = 1
 /** With its address a machine can be reached while fleet is away. */
 export type Machine = Home & { ip: string }
 
-/** `HomeRecord` is what an app's home says about its points. */
+/** `HomeRecord` is what an app's home says about its backups. */
 export interface HomeRecord {
   home: Home
-  /** Since when points are expected of this home. */
+  /** Since when backups are expected of this home. */
   since: number
   generation: number
   /** The backup machine. It is the home itself while there is no other. */
@@ -23,12 +23,12 @@ export interface HomeRecord {
   isDirect?: boolean
   /** It does so because this machine, which would be its backup machine, has no room. */
   crowded?: { machine: string; since: number }
-  /** Timed points were off at the last look. */
+  /** Timed backups were off at the last check. */
   isOff?: boolean
   last?: Point
   /** When the revision of `last` was deployed. An app that is deleted and deployed again has the same numbers. */
   deployedAt?: number
-  /** That of the last point that was begun. No two get the same. */
+  /** That of the last backup that was begun. No two get the same. */
   number?: number
   /** It tells the repository that is written from earlier ones. */
   place?: string
@@ -38,9 +38,9 @@ export interface HomeRecord {
   bytes?: number
   /** By the key of each datum in `last`, the room that it takes on the disk. */
   sizes?: Record<string, number>
-  /** A datum has lost most of its `bytes` since the point of this name. */
+  /** A datum has lost most of its `bytes` since the backup of this name. */
   shrunk?: Problem & { key: string; bytes: number; point: string }
-  /** The start and the duration of the last try. A point that had to read all files counts as 0. */
+  /** The start and the duration of the last try. A backup that had to read all files counts as 0. */
   triedAt: number
   tookMs: number
   /** The start of the try that is under way. */
@@ -50,7 +50,7 @@ export interface HomeRecord {
   problem?: Problem
   /** The backup machine had no room for the last try. */
   isRefused?: boolean
-  /** Why the last point had to pause the app; absent if it did not. */
+  /** Why the last backup had to pause the app; absent if it did not. */
   pauses?: string
   /** The databases of PostgreSQL in its data. Absent unless the app's log is to be followed. */
   log?: FollowedDatabase[]
@@ -60,19 +60,19 @@ export interface HomeRecord {
 /** `KeeperRecord` is what an app's backup machine says about its repositories. */
 export interface KeeperRecord {
   bytes?: number
-  /** `place` is the `since` of the off-site place that has the point. */
+  /** `place` is the `since` of the off-site place that has the backup. */
   offsite?: { point: Point; place: number }
   offsiteProblem?: Problem
   uploads?: UploadTally
   /** The last daily upkeep. */
   tidiedAt: number
-  /** Old points have not been removed since then. */
+  /** Old backups have not been removed since then. */
   pruneProblem?: Problem
   checkedAt: number
   test?: RestoreTest
   /** The services that have ever passed a test. Only they can fail one. */
   proven: string[]
-  /** `after` is the number of the newest point at that time if the next one is to read all files again, and else -1. */
+  /** `after` is the number of the newest backup at that time if the next one is to read all files again, and else -1. */
   damage?: Problem & { after: number; at: number }
   room?: Problem & { at: number }
   /** The home says that its log follows, and nothing arrives. `at` is how far that reaches beyond `point`, if at all. */
@@ -87,7 +87,7 @@ export interface UploadTally {
   days: { bytes: number; ms: number }[]
 }
 
-/** `ClusterRecord` is about the points of the cluster's keys. */
+/** `ClusterRecord` is about the backups of the cluster's keys. */
 export interface ClusterRecord
   extends Pick<KeeperRecord, 'offsite' | 'offsiteProblem' | 'tidiedAt' | 'pruneProblem' | 'damage'> {
   on?: Home
@@ -142,7 +142,7 @@ export function decodeRecord(text: string, name: string): object | undefined {
   }
 }
 
-/** `hasPointOf` tells whether the last point was made of this very revision. */
+/** `hasPointOf` tells whether the last backup was made of this very revision. */
 export function hasPointOf(record: HomeRecord | undefined, revision: Revision | undefined): boolean {
   return record?.last?.revision === revision?.number && record?.deployedAt === revision?.deployed?.at
 }

@@ -8,9 +8,9 @@ import { missing, type Retention, surplusOf } from './retention.ts'
 export const REPAIRED_PACKS_MAX = 64
 
 export type Removal =
-  /** Forget the points that retention no longer asks for, and prune. */
+  /** Forget the backups that retention no longer asks for, and prune. */
   | { kind: 'expired'; points: readonly Stored[]; retention: Retention; hasClockJumped: boolean }
-  /** Forget the points that the user has named, and prune. */
+  /** Forget the backups that the user has named, and prune. */
   | { kind: 'ordered'; points: readonly Pick<Stored, 'id'>[] }
   /** Rebuild the index, or change tags. Both replace files of restic, and lose nothing. */
   | { kind: 'rewrite' }
@@ -23,10 +23,10 @@ export type Removal =
 
 export interface HandedOver {
   kind: 'handed over'
-  /** All points of that repository, and the number of its snapshots, of which some may not be points. */
+  /** All backups of that repository, and the number of its snapshots, of which some may not be backups. */
   offered: readonly Stored[]
   snapshots: number
-  /** The points of the repository that takes its place. */
+  /** The backups of the repository that takes its place. */
   present: readonly Stored[]
   /** That repository has been read back whole. */
   isVerified: boolean
@@ -36,7 +36,7 @@ export interface HandedOver {
 }
 
 export interface RemovalScene {
-  /** A restore, a move or an export reads the app's points, or may do so. */
+  /** A restore, a move or an export reads the app's backups, or may do so. */
   isRead: boolean
   /** etcd answers, so the settings and the readers are known. */
   isCurrent: boolean
@@ -62,7 +62,7 @@ export function judge(removal: Removal, { isRead, isCurrent }: RemovalScene): Ve
   return why === undefined ? { kind: 'remove', points: [] } : { kind: 'keep', why }
 }
 
-/** `lacking` names the points that only a former backup machine has sound, and that retention asks for. */
+/** `lacking` names the backups that only a former backup machine has sound, and that retention asks for. */
 export function lacking({
   offered,
   present,

@@ -1,13 +1,13 @@
-// When points are due, and where they go. Each function takes the length of a minute, which tests shorten.
+// When backups are due, and where they go. Each function takes the length of a minute, which tests shorten.
 
 import type { Usage } from '../machines.ts'
 import type { HomeRecord } from './records.ts'
 import type { Policy } from './settings.ts'
 
 const EVERY_MINUTES = 15
-/** A point that pauses the app is made less often. */
+/** A backup that pauses the app is made less often. */
 const PAUSING_MINUTES = 60
-/** After a point, the machine rests for this many times its duration. */
+/** After a backup, the machine rests for this many times its duration. */
 const REST_FACTOR = 5
 const OVERDUE_INTERVALS = 3
 const OVERDUE_MINUTES_MIN = 60
@@ -20,7 +20,7 @@ export const CROWDED_PART = 0.22
 /** With this much free, it has no trouble any more. */
 export const ROOMY_PART = 0.3
 
-/** `everyOf` returns the interval of an app's timed points; 0 if they are off. */
+/** `everyOf` returns the interval of an app's timed backups; 0 if they are off. */
 export function everyOf({ everyMs }: Policy, record: HomeRecord | undefined, minuteMs: number): number {
   if (everyMs !== undefined) return (everyMs / 60_000) * minuteMs
   return (record?.pauses === undefined ? EVERY_MINUTES : PAUSING_MINUTES) * minuteMs
@@ -32,7 +32,7 @@ export function paceOf({ tookMs }: HomeRecord): number {
 }
 
 /**
- * `dueIn` returns the time until the next timed point; 0 or less if it is due.
+ * `dueIn` returns the time until the next timed backup; 0 or less if it is due.
  *
  * @param wasFrozen the last try has frozen the app, so a failure is not tried again sooner than a success
  */
@@ -54,12 +54,12 @@ export function dueIn(
   return triedAt + Math.max(everyMs, paceOf(record)) - now
 }
 
-/** `graceOf` returns how long a place may go without a new point. */
+/** `graceOf` returns how long a place may go without a new backup. */
 export function graceOf(everyMs: number, minuteMs: number): number {
   return Math.max(OVERDUE_INTERVALS * everyMs, OVERDUE_MINUTES_MIN * minuteMs)
 }
 
-/** `isAhead` tells whether a time comes from a clock that was wrong. It says nothing about the age of a point. */
+/** `isAhead` tells whether a time comes from a clock that was wrong. It says nothing about the age of a backup. */
 export function isAhead(at: number | undefined, now: number): boolean {
   return at !== undefined && at > now + AHEAD_MS_MAX
 }

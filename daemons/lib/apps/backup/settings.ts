@@ -18,11 +18,11 @@ const FAILOVER_MS_MIN = 3 * MINUTE_MS
 const FAILOVER_MS_MAX = 24 * 60 * MINUTE_MS
 const PERIODS = { h: 'hours', d: 'days', w: 'weeks', m: 'months' } as const
 
-/** `Keep` says for how many periods of each kind the newest point stays. */
+/** `Keep` says for how many periods of each kind the newest backup stays. */
 export type Keep = Record<(typeof PERIODS)[keyof typeof PERIODS], number>
 
 export interface Policy {
-  /** 0 turns timed points off. Absent, it depends on whether a point pauses the app. */
+  /** 0 turns timed backups off. Absent, it depends on whether a backup pauses the app. */
   everyMs?: number
   keep?: Keep
   /** The backup machine that the user has chosen. */
@@ -30,7 +30,7 @@ export interface Policy {
   /** The `keyOf` of data that is left out. */
   skip?: string[]
   pauseMs?: number
-  /** Only the last timed point of each such interval goes off-site. Absent, each point is sent. */
+  /** Only the last timed backup of each such interval goes off-site. Absent, each backup is sent. */
   offsiteEveryMs?: number
   /** How long the home must be gone before the backup machine takes over. 0 turns that off. */
   failoverMs?: number
@@ -41,7 +41,7 @@ export interface Policy {
 export interface Settings {
   /** It opens all repositories. */
   password: string
-  /** That of the points of the cluster's keys. `recover` raises it. */
+  /** That of the backups of the cluster's keys. `recover` raises it. */
   generation: number
   since: number
   offsite?: Offsite & { since: number; protection?: Protection }
@@ -49,19 +49,19 @@ export interface Settings {
   isTrial?: boolean
   all: Policy
   apps: Record<string, Policy>
-  /** The state of `recover`: the point that it reads, and the apps that it has not begun. */
+  /** The state of `recover`: the backup that it reads, and the apps that it has not begun. */
   recovery?: {
     point: number
     left: string[]
     hasKeys: boolean
-    /** By app, the name of the point that it was given, and the generation of that restore. */
+    /** By app, the name of the backup that it was given, and the generation of that restore. */
     read?: Record<string, { point: string; generation: number }>
     /** It was a trial, and `--to` has ended that. The place that it has read is still another cluster's. */
     isDetached?: boolean
     /** The time of `--before` by which the keys and units were chosen. */
     before?: number
   }
-  /** By app, the last point of the trial from which this cluster has grown. None up to it goes off-site. */
+  /** By app, the last backup of the trial from which this cluster has grown. None up to it goes off-site. */
   drill?: Record<string, { generation: number; number: number }>
 }
 

@@ -15,8 +15,8 @@
  *   POST /v1/backups/apps/APP/move        likewise
  *   POST /v1/backups/apps/APP/unpack      {point}, to {id}
  *   GET  /v1/backups/exports/ID           a tar of what was unpacked
- *   POST /v1/backups/apps/APP/delete      to the names of the places that had points
- *   POST /v1/backups/delete-damaged       {app?}, to a line for each place that had damaged points
+ *   POST /v1/backups/apps/APP/delete      to the names of the places that had backups
+ *   POST /v1/backups/delete-damaged       {app?}, to a line for each place that had damaged backups
  */
 
 import type { Home } from '../head.ts'
@@ -51,7 +51,7 @@ export interface RestoreTest {
   /** Why the test failed, or was only a check. */
   why?: string
   hasFailed: boolean
-  /** PostgreSQL's log was laid over the point, up to this time. */
+  /** PostgreSQL's log was laid over the backup, up to this time. */
   logAt?: number
 }
 
@@ -66,7 +66,7 @@ export interface Loss {
   logAt?: number
 }
 
-/** `Upload` is what an app's points add off-site, without the first full copy. */
+/** `Upload` is what an app's backups add off-site, without the first full copy. */
 export interface Upload {
   /** In 30 days, at the measured rate. */
   monthBytes: number
@@ -80,46 +80,46 @@ export interface Upload {
 export interface BackupRow {
   name: string
   home?: Home
-  /** 0 if no timed points are expected. */
+  /** 0 if no timed backups are expected. */
   everyMs: number
   /** The backup machine. */
   on?: Home
-  /** The newest whole point in any place. */
+  /** The newest whole backup in any place. */
   last?: Point
-  /** The newest whole point that is off-site. */
+  /** The newest whole backup that is off-site. */
   offsite?: Point
   /** The setting `--offsite-every`. */
   offsiteEveryMs?: number
-  /** The home writes each point off-site itself, whatever that setting says. */
+  /** The home writes each backup off-site itself, whatever that setting says. */
   isDirect?: boolean
   /** Absent until an hour of copies has been measured with the present settings. */
   upload?: Upload
-  /** Absent without a point, and for an app that is not deployed. */
+  /** Absent without a backup, and for an app that is not deployed. */
   loss?: Loss
-  /** The start of the point that is being made. */
+  /** The start of the backup that is being made. */
   begunAt?: number
   /** The size of the repository. */
   bytes?: number
   test?: RestoreTest
-  /** From these times on a new point is overdue. Absent where none is expected. */
+  /** From these times on a new backup is overdue. Absent where none is expected. */
   overdueAt?: number
   offsiteOverdueAt?: number
   problems: {
-    /** The last try to make a point has failed. */
+    /** The last try to make a backup has failed. */
     point?: Problem
     /** The last try to copy one off-site has failed. */
     offsite?: Problem
     /** A check has found damage. */
     damage?: Problem
-    /** The backup machine is nearly full, or refuses new points. `machine` names it if the points go off-site only. */
+    /** The backup machine is nearly full, or refuses new backups. `machine` names it if the backups go off-site only. */
     room?: Problem & { machine?: string }
-    /** Old points have not been removed for days. */
+    /** Old backups have not been removed for days. */
     prune?: Problem
     /** The data has lost most of its size. `point` is the last one before that. */
     shrunk?: Problem & { point: string }
-    /** Points take so long that they are made less often. */
+    /** Backups take so long that they are made less often. */
     pace?: Problem
-    /** PostgreSQL's log is over a minute behind, or has long served no point. */
+    /** PostgreSQL's log is over a minute behind, or has long served no backup. */
     log?: Problem
   }
   notes: string[]
@@ -132,7 +132,7 @@ export interface BackupsBody {
   protection?: Protection
   /** That place is only read. */
   isTrial?: boolean
-  /** The apps with data or points. */
+  /** The apps with data or backups. */
   apps: BackupRow[]
   cluster?: BackupRow
 }
@@ -156,7 +156,7 @@ export interface PointsBody {
   points: (Point & { name: string; bytes: number; places: string[]; damaged?: string[] })[]
   /** The places that could not be read, with the reason. */
   notes: string[]
-  /** `pauses` says why a point pauses the app, if it does. */
+  /** `pauses` says why a backup pauses the app, if it does. */
   policy: { keep: string; skip: string[]; pauseMs: number; on?: string; pauses?: string }
 }
 
@@ -167,7 +167,7 @@ export interface TransferBody {
   isDataOnly?: boolean
   /** Files that are damaged in every place are left out. */
   allowsDamage?: boolean
-  /** In a plan's order: the point was not named, and PostgreSQL's log is laid over it at least up to this time. */
+  /** In a plan's order: the backup was not named, and PostgreSQL's log is laid over it at least up to this time. */
   logAt?: number
   /** The `index` of the plan. With it the plan is carried out. */
   index?: number
@@ -189,7 +189,7 @@ export interface RecoverBody {
   homes: Record<string, string>
   isTrial: boolean
   isPlan: boolean
-  /** The call before had `isStillTrial`. This one ends the trial with the points that were read then. */
+  /** The call before had `isStillTrial`. This one ends the trial with the backups that were read then. */
   isSequel?: boolean
 }
 
@@ -215,6 +215,6 @@ export interface RecoveryBody {
   todo: string[]
   /** The trial's apps get newer data first. Another call takes the place over when they have it. */
   isStillTrial?: boolean
-  /** With `before`: it stands for the points that the plan rests on. */
+  /** With `before`: it stands for the backups that the plan rests on. */
   digest?: string
 }

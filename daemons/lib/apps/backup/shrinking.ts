@@ -1,4 +1,4 @@
-// A volume that was emptied gives sound points of nothing, and a database that starts on it passes its test.
+// A volume that was emptied gives sound backups of nothing, and a database that starts on it passes its test.
 
 import { nameOf, sizeText } from './points.ts'
 import type { HomeRecord } from './records.ts'
@@ -8,7 +8,7 @@ const BYTES_MIN = 16 << 20
 /** After this long, the owner is taken to have meant it. */
 const DAYS_MAX = 7
 
-/** `shrinkOf` compares the sizes of a new point with the last ones. It returns the record's next `shrunk`. */
+/** `shrinkOf` compares the sizes of a new backup with the last ones. It returns the record's next `shrunk`. */
 export function shrinkOf(
   { last, generation, sizes: before = {}, shrunk }: HomeRecord,
   sizes: Readonly<Record<string, number>>,

@@ -23,7 +23,7 @@ interface Scene {
   now: number
 }
 
-/** `backupsOf` describes the backups of all apps that have data or points. It asks no machine. */
+/** `backupsOf` describes the backups of all apps that have data or backups. It asks no machine. */
 export function backupsOf(
   records: RecordSource,
   apps: readonly AppState[],

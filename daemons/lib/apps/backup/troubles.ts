@@ -20,12 +20,12 @@ export function backupTroubles({ apps, cluster }: BackupsBody, now: number): Bac
   return [...roomTroubles(rows, now), ...offsiteTroubles(rows, now), ...rows.flatMap(row => own(row, now))]
 }
 
-/** `isOverdue` tells whether either place has had no new point for too long. */
+/** `isOverdue` tells whether either place has had no new backup for too long. */
 export function isOverdue(row: BackupRow, now: number): boolean {
   return isLate(row, now) || isLateOffsite(row, now)
 }
 
-/** `makingText` says how long a point has been running, once that is worth a word. No deadline ends it. */
+/** `makingText` says how long a backup has been running, once that is worth a word. No deadline ends it. */
 export function makingText({ begunAt }: BackupRow, now: number): string | undefined {
   const minutes = Math.floor((now - (begunAt ?? now)) / 60_000)
   return minutes >= LONG_MINUTES ? `a backup was begun ${minutes} minutes ago, and has not ended` : undefined
@@ -54,7 +54,7 @@ function roomTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] 
 }
 
 function offsiteTroubles(rows: readonly BackupRow[], now: number): BackupTrouble[] {
-  // A point that was never made cannot be copied, and has a trouble of its own.
+  // A backup that was never made cannot be copied, and has a trouble of its own.
   const late = rows.filter(row => isLateOffsite(row, now) && !isLate(row, now))
   if (late.length === 0) return []
   const why = late.find(row => row.problems.offsite)?.problems.offsite?.why ?? 'no copy has arrived'

@@ -8,7 +8,7 @@ import type { Upload } from './shapes.ts'
 
 const DAY_MINUTES = 24 * 60
 const MONTH_DAYS = 30
-/** A few points by hand within minutes say nothing about a month. */
+/** A few backups by hand within minutes say nothing about a month. */
 const MEASURED_MINUTES_MIN = 60
 /** The first interval after a start is cut short, and its copy may be as large as that of a whole one. */
 const FIRST_PART_MIN = 0.75
@@ -19,7 +19,7 @@ export interface UploadScene {
   minuteMs: number
 }
 
-/** `tallied` adds a copy: its bytes, and the time between its point and the one that was off-site before. */
+/** `tallied` adds a copy: its bytes, and the time between its backup and the one that was off-site before. */
 export function tallied(
   old: UploadTally | undefined,
   copy: { bytes: number; ms: number },

@@ -9,7 +9,7 @@ import { unitWork } from '../rollout/work.ts'
 export function workNeeding(machineId: string, apps: Iterable<AppState>, view: FleetView): string[] {
   return [...apps].flatMap(app => {
     const { name, head } = app
-    // The point may be read from any machine, and the head does not say from which.
+    // The backup may be read from any machine, and the head does not say from which.
     if (head.transfer !== undefined) return [`the ${head.transfer.kind} of ${name}`]
     return unitWork(app, view).flatMap(({ kind, unit = '', machineId: place }) => {
       const service = instanceOf(unit)?.service

@@ -24,7 +24,7 @@ export interface Scene {
   isRestarting: boolean
   /** A person has stopped a service on the home. */
   isStopped: boolean
-  /** The last point was made of the revision that runs. */
+  /** The last backup was made of the revision that runs. */
   isPointCurrent: boolean
   /** The memory of the other apps that would come with it from the same home, and go first. */
   earlierBytes: readonly number[]
@@ -87,7 +87,7 @@ function whyNoPoint({ head, lease, backup, isPointCurrent, silentMs, now }: Scen
   if (on?.id !== lease.on?.id) return 'its backup machine is changing'
   // The restore would undo the last deploy, or start its new data empty.
   if (!isPointCurrent) return `no backup has been made of revision ${head.good} yet`
-  // A dead home makes no points, so the wait itself makes none overdue.
+  // A dead home makes no backups, so the wait itself makes none overdue.
   if (now - silentMs >= overdueAt) return 'its newest backup is overdue'
   if (problems?.damage !== undefined) return 'its backups were damaged'
   return test?.hasFailed ? 'its last restore test has failed' : undefined

@@ -68,7 +68,7 @@ export function afterRun(record: JobRecord, scene: Scene): JobRecord | undefined
       ? end('failed', `it found no machine${unit?.reason ? `: ${unit.reason}` : ''}`)
       : undefined
 
-  // 6. Somebody has destroyed or stopped the unit, or fleet has moved it while no leader looked.
+  // 6. Somebody has destroyed or stopped the unit, or fleet has moved it while no leader was watching.
   const isThere = unit?.machineID === run.machine.id && report?.systemdActiveState !== 'inactive'
   return isThere || spentMs < LAG_MS_MAX
     ? undefined

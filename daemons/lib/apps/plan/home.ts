@@ -11,6 +11,7 @@ import type { Change, DeployBody } from '../shapes.ts'
 import { isAppPath } from '../translate/system.ts'
 import { tiesOf } from '../translate/ties.ts'
 
+/** `HomeWish` is the part of a deploy's request that concerns the home. */
 export type HomeWish = Pick<DeployBody, 'home' | 'start' | 'archive'>
 
 export interface HomePlan {

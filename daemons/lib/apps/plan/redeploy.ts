@@ -154,7 +154,7 @@ export function planRedeploy(
   const { deployed: _, ...rest } = running
   const revision = { ...rest, number, services: withStepsTogether(services, number) }
   const begun = headForDeploy(app, revision, view)
-  // After a failure nothing is known to run, so all is looked after as in a deploy.
+  // After a failure nothing is known to run, so all is reconciled as in a deploy.
   const isFailed = app.head.phase === 'failed'
   const head = isFailed ? begun : { ...begun, touched: touchedByImages(revision) }
   checkTouched(app, running, head.touched, view, isRestricted, report)
@@ -181,7 +181,7 @@ function checkImage(
   const pathsOf = (paths: readonly string[] = []): string =>
     [...new Set(paths.map(path => cleanPath(`/${path}`)))].sort().join(', ') || 'none'
   const [had, has] = [pathsOf(image.facts?.volumes), pathsOf(facts.volumes)]
-  // Only a translation gives a new VOLUME its data, and only a deploy's plan guards the data of one that is gone.
+  // Only a translation gives a new VOLUME its data, and only a deploy's plan protects the data of one that is gone.
   if (had !== has)
     report.refuse(
       service,

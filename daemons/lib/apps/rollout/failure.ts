@@ -115,7 +115,7 @@ export function failing(
 ): Decision {
   const { head } = app
   const target = app.revisions.get(head.target)
-  // An automatic update has a point just if its services can reach data, if only through others.
+  // An automatic update has a backup just if its services can reach data, if only through others.
   const reachesData = target?.deployed?.isAutomatic === true && head.point !== undefined
   const hasWritten = (target === undefined ? [] : newUnits(app, target, view)).some(
     ({ version }) => reachesData || version.kind === 'job' || version.data.length > 0,

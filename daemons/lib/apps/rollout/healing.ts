@@ -17,7 +17,7 @@ const RESTART_MS_MAX = 10 * 60_000
 /** At a shutdown, containers may end with 0 just before their units stop. That must not count as done. */
 const ENDED_MS_MIN = 20_000
 
-/** `Vigil` is what a leader remembers about the containers of a running app. A new leader starts afresh. */
+/** `Vigil` is the leader's record of the health of a running app's containers. A new leader starts afresh. */
 export class Vigil {
   #now = 0
   /** Since when each container has been unhealthy, and each one-off unit has been at its end. */

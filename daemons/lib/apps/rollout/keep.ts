@@ -44,7 +44,7 @@ export function keep(
   return joined({ steps, waiting: '' }, kept)
 }
 
-/** `keepUntouched` looks after the services that a roll-out leaves alone, so that no drain waits for its end. */
+/** `keepUntouched` reconciles the services that a roll-out leaves alone, so that no drain waits for its end. */
 export function keepUntouched(app: AppState, view: FleetView, memory: Memory): Decision[] {
   const good = app.revisions.get(app.head.good)
   const units = unitsByService(view, app.name)

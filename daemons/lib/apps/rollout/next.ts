@@ -114,7 +114,7 @@ function hasWorkAtHome(head: Head, target: Revision): boolean {
   return head.newHome !== undefined || hasNewData || needsImages
 }
 
-/** `prepareHome` has the home get its images, make a point and create new data. It finishes with a head that records that. */
+/** `prepareHome` has the home get its images, make a backup and create new data. It finishes with a head that records that. */
 function prepareHome(scene: Scene, target: Revision, home: Home): Stage<{ head: Head }> {
   const { app, view, timers } = scene
   const { head } = app
@@ -125,7 +125,7 @@ function prepareHome(scene: Scene, target: Revision, home: Home): Stage<{ head: 
     return pending(waitOrFail(scene, `${work} on ${home.name}`, { task: { kind: 'prepare', home } }))
   }
   if ('error' in task) return pending(failing(app, view, { reason: task.error, machineId: home.id }))
-  // A home that has lost the extension makes no point. A person is told so by the plan, and here nobody is.
+  // A home that has lost the extension makes no backup. A person is told so by the plan, and here nobody is.
   if (head.needsPoint && task.point === undefined && target.deployed?.isAutomatic)
     return pending(failing(app, view, { reason: 'it made no backup of the data', machineId: home.id }))
   const paths = target.data.flatMap(datum => (datum.kind === 'volume' ? [] : [datum.source]))

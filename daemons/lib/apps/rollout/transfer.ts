@@ -42,7 +42,7 @@ export function transferring(app: AppState, target: Revision, view: FleetView, t
   // A restore deletes nothing, and is needed most when the present data cannot be read.
   const isOptional = kind === 'restore' && step === 'save'
   const hasFailed = typeof task === 'object' && 'error' in task
-  // A home that returns during a failover keeps its data for good, so no point must seem to hold that.
+  // A home that returns during a failover keeps its data for good, so no backup must seem to hold that.
   if (isOptional && (!isUp || isLate || hasFailed || isFailingOver(head)))
     return advanced(head, { ...transfer, step: 'swap' })
   if (typeof task !== 'object')

@@ -27,7 +27,7 @@ export interface ProjectImage {
   origin: 'build' | 'registry' | 'client'
   /** Set if a service has `build`, and is not built because the client lacks this file. */
   missingDockerfile?: string
-  /** A deploy looks the tag up again if the last look is this old. */
+  /** A deploy looks the tag up again if the last lookup is this old. */
   ageMsMax: number
 }
 

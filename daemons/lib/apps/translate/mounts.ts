@@ -227,7 +227,7 @@ function pastOf(draft: Draft, path: string, home: string, target: string): 'data
   return wasData ? 'data' : 'new'
 }
 
-/** A folder gets a line of its own, because it may be a database that a trial on the client has left. */
+/** A folder gets a line of its own, because it may be a database that a local run on the client has left. */
 function noteReadOnly({ name, context: { report } }: Draft, shown: string, { kind }: Source): void {
   if (kind === 'folder')
     report.note(

@@ -18,7 +18,7 @@ const TABLESPACES_MAX = 256
 /** A read during a write is torn, and the next one is not. */
 const CONTROL_READS_MAX = 3
 
-/** `AppFiles` is an app's data: on its home, or as a point was unpacked. */
+/** `AppFiles` is an app's data: on its home, or as a backup was unpacked. */
 export interface AppFiles {
   /** By key, where each datum lies. */
   paths: ReadonlyMap<string, string>
@@ -53,7 +53,7 @@ export async function findDatabases(files: AppFiles): Promise<string[]> {
   return [...places].sort()
 }
 
-/** `openDatabase` refuses a database whose log cannot bring a point up to date. @throws UserError with the reason */
+/** `openDatabase` refuses a database whose log cannot bring a backup up to date. @throws UserError with the reason */
 export async function openDatabase(view: AppFiles, place: string): Promise<Database> {
   await using stack = new AsyncDisposableStack()
   const folder = stack.use(await openPlace(view, place))

@@ -21,7 +21,7 @@ export interface FollowerOptions {
   generation: number
   target: Target
   files(): AppFiles
-  /** Returns the number of the last point that was begun. */
+  /** Returns the number of the last backup that was begun. */
   begun(): number
   /** Returns one line for a failure. */
   reasonOf(error: unknown): string
@@ -38,7 +38,7 @@ export type FollowerState =
       /** The other machine has the log up to this time; until its first answer, that of the start. */
       time: number
       isReceived: boolean
-      /** The log that was read since the last point was begun. */
+      /** The log that was read since the last backup was begun. */
       bytes: number
       /** Why the last frame has not arrived. */
       problem?: string | undefined
@@ -83,7 +83,7 @@ export class Follower {
     const { app, place, generation, target, files, begun, reasonOf, onChange } = this.#options
     const { signal } = this.#ending
     await using tail = await Tail.open(files(), place, signal)
-    // The number is read after the end of the log was, so each later point has the log up to there.
+    // The number is read after the end of the log was, so each later backup has the log up to there.
     const stream = { id: randomBytes(8).toString('hex'), place, generation, after: begun() }
     const state: Following = { kind: 'following', stream, time: Date.now(), isReceived: false, bytes: 0 }
     this.state = state

@@ -1,4 +1,4 @@
-// Lays a stream over an unpacked point: docs/protocols/apps-follow.md, "Restore".
+// Lays a stream over an unpacked backup: docs/protocols/apps-follow.md, "Restore".
 
 import type { Stats } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
@@ -19,7 +19,7 @@ export class LogMismatch extends UserError {}
  * before the end of that log, and writes only records that follow it. So it may be cut off anywhere, and be repeated.
  *
  * @returns the number of bytes that it has added
- * @throws Unfit
+ * @throws LogMismatch
  */
 export async function layLog(files: AppFiles, place: string, frames: AsyncIterable<Frame>): Promise<number> {
   const mismatch = (error: unknown): never => {

@@ -56,7 +56,7 @@ export function logRoutes({ store, admit, signal }: Options): Route[] {
   ]
 }
 
-/** `fetchFrames` gives what a machine has of a stream beyond a point. @throws SiteAway, UserError */
+/** `fetchFrames` gives what a machine has of a stream beyond a backup. @throws SiteAway, UserError */
 export async function* fetchFrames(
   peer: Peer,
   { app, password, stream, point }: { app: string; password: string; stream: Stream; point: PointName },

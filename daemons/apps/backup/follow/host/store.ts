@@ -20,7 +20,7 @@ import {
 import { Appender } from './appender.ts'
 
 const STREAM_FILE = 'stream.json'
-/** A file is read whole, and the room on the disk is looked at before each. */
+/** A file is read whole, and the room on the disk is checked before each. */
 const FILE_BYTES = 8 << 20
 
 interface Options {
@@ -39,7 +39,7 @@ interface Connection {
   cut(): void
 }
 
-/** `StoredLog` says how far a stream brings a point. */
+/** `StoredLog` says how far a stream brings a backup. */
 export interface StoredLog {
   stream: Stream
   /** By the home's clock. */
@@ -115,7 +115,7 @@ export class LogStore {
     return performance.now() - Math.max(this.#startedAt, ...own.map(({ at }) => at))
   }
 
-  /** Reads back all that goes beyond a point, and returns the stream of each database that reaches furthest. */
+  /** Reads back all that goes beyond a backup, and returns the stream of each database that reaches furthest. */
   async logsFor(app: string, point: PointName): Promise<StoredLog[]> {
     const logs: StoredLog[] = []
     for (const stream of await this.#streams(app)) {
@@ -134,12 +134,12 @@ export class LogStore {
     return [...new Map(logs.sort((a, b) => a.time - b.time).map(log => [log.stream.place, log])).values()]
   }
 
-  /** Gives the frames that a point needs, up to the first gap. */
+  /** Gives the frames that a backup needs, up to the first gap. */
   read(app: string, stream: Stream, point: PointName, onDamage?: () => void) {
     return this.#frames(app, stream, files => filesFor(point, stream, files), onDamage)
   }
 
-  /** Deletes what the newest whole point of an app has made useless. */
+  /** Deletes what the newest whole backup of an app has made useless. */
   prune(app: string, newest: PointName): Promise<void> {
     return this.#turns.take(app, async () => {
       for (const stream of await this.#streams(app)) {
@@ -188,7 +188,7 @@ export class LogStore {
         for await (const sealed of cutFrames([bytes])) {
           const frame = unseal(sealed, key)
           if (frame === undefined) throw new UserError('a frame is damaged')
-          // After damage at the very start, nothing says whether the frame follows the point without a gap.
+          // After damage at the very start, nothing says whether the frame follows the backup without a gap.
           if (end > 0 ? frame.from.at > end : !isSound) return onDamage()
           isSound = true
           if (frame.end < end) continue

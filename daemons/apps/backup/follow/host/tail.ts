@@ -31,7 +31,7 @@ export class Tail {
     this.#resources = resources
   }
 
-  /** @throws Stopped, UserError with the reason why it cannot be followed */
+  /** @throws DatabaseStopped, UserError with the reason why it cannot be followed */
   static async open(files: AppFiles, place: string, signal: AbortSignal): Promise<Tail> {
     await using stack = new AsyncDisposableStack()
     await using folder = await openPlace(files, place)
@@ -53,7 +53,7 @@ export class Tail {
   /**
    * Returns what has been written since the last call. It is empty if that is nothing. The next call overwrites it.
    *
-   * @param begun returns the number of the last point that was begun
+   * @param begun returns the number of the last backup that was begun
    */
   async next(begun: () => number): Promise<Frame & { isAtEnd: boolean }> {
     const [from, time] = [this.#cursor, Date.now()]
@@ -61,7 +61,7 @@ export class Tail {
     const { log, cursor, stop } = await this.#segments.batch(from)
     const frame = { from, end: cursor.at, begun: begun(), log, isAtEnd: stop === 'end' }
     await this.#requireSameRun(isMinimal)
-    // Its replay would need a folder that the point may lack.
+    // Its replay would need a folder that the backup may lack.
     if (stop === 'tablespace' && log.length === 0) throw new UserError('its tablespaces have changed')
     // The checkpoint was in the log before it was read, so a reader that ends before it has lost the track.
     if (stop === 'end' && cursor.at <= checkpoint)

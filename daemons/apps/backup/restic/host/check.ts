@@ -26,12 +26,12 @@ export type Finding =
 export async function inspect(repository: Repository, scope: Scope): Promise<Finding> {
   const reading =
     scope === 'all' ? '--read-data' : `--read-data-subset=${(scope % CHECK_DAYS) + 1}/${CHECK_DAYS}`
-  // A lock would keep new points out for the whole read.
+  // A lock would keep new backups out for the whole read.
   const read = async () => (await repository.run(['check', reading, '--no-lock'], { accepted: [1] })).at(-1)
   if ((await read())?.num_errors === 0) return { kind: 'sound' }
   // A place that cannot be opened also ends the check with 1, and counts an error. This throws then.
   await repository.points()
-  // Without a lock, a point that is being tagged looks like damage.
+  // Without a lock, a backup that is being tagged looks like damage.
   const summary = await read()
   if (summary?.num_errors === 0) return { kind: 'sound' }
   const packs = (summary?.broken_packs ?? []) as string[]
@@ -46,7 +46,7 @@ export async function inspect(repository: Repository, scope: Scope): Promise<Fin
   return { kind: 'damaged', packs, isIndex: locked?.suggest_repair_index === true }
 }
 
-/** `damagedIn` names the points that lack data, or use a damaged pack. Of the latter, some may need none of its damage. */
+/** `damagedIn` names the backups that lack data, or use a damaged pack. Of the latter, some may need none of its damage. */
 export async function damagedIn(
   repository: Repository,
   points: readonly Stored[],

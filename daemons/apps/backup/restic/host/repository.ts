@@ -61,7 +61,7 @@ interface Snapshot {
 }
 
 /**
- * `Repository` runs restic. Readers take no lock, so that they never keep a new point from being tagged.
+ * `Repository` runs restic. Readers take no lock, so that they never keep a new backup from being tagged.
  * `copy`, `forget` and `tag` end with 0 also when they have failed, so the list of snapshots decides.
  */
 export class Repository {
@@ -75,7 +75,7 @@ export class Repository {
   }
 
   /**
-   * Returns all points, newest first.
+   * Returns all backups, newest first.
    *
    * @param onIgnored is called for each snapshot that cannot be read, which restic passes over with status 0
    */
@@ -84,7 +84,7 @@ export class Repository {
     return parsePoints(await this.text(['snapshots', '--no-lock'], { complained }))
   }
 
-  /** Returns the whole points, or undefined if there is no repository. */
+  /** Returns the whole backups, or undefined if there is no repository. */
   async wholePoints(onIgnored?: () => void): Promise<Stored[] | undefined> {
     const points = await this.points(onIgnored).catch(error =>
       hasStatus(error, STATUS.absent) ? undefined : Promise.reject(error),
@@ -96,12 +96,12 @@ export class Repository {
     return decodeManifest<T>(await this.text(['dump', '--no-lock', id, `/${POINT_FILE}`]))
   }
 
-  /** Gives a file of a point to a reader. */
+  /** Gives a file of a backup to a reader. */
   async dump(id: string, path: string, read: (output: Readable) => Promise<void>): Promise<void> {
     await this.run(['dump', '--no-lock', id, path], { read })
   }
 
-  /** With the chunker of `like`, copies between the two share their data with later points. */
+  /** With the chunker of `like`, copies between the two share their data with later backups. */
   async init(like?: Repository): Promise<void> {
     await this.run(['init', ...(like ? ['--copy-chunker-params'] : [])], { from: like })
   }
@@ -126,12 +126,12 @@ export class Repository {
     return lossesIn(await this.text(['repair', 'snapshots', '--dry-run', '--no-lock', ...ids]))
   }
 
-  /** Reads all files of a point, or one, against their hashes. @throws ResticError */
+  /** Reads all files of a backup, or one, against their hashes. @throws ResticError */
   async readBack(id: string, path = '/'): Promise<void> {
     await this.dump(id, path, output => finished(output.resume()))
   }
 
-  /** @throws UserError if a point has not arrived */
+  /** @throws UserError if a backup has not arrived */
   async copyFrom(from: Repository, points: readonly Stored[]): Promise<void> {
     if (points.length === 0) return
     // For `copy` this flag concerns the source only.
@@ -142,7 +142,7 @@ export class Repository {
       throw new UserError(`backup ${lost.number} has not arrived at ${this.access.place}`)
   }
 
-  /** Copies what can be copied, and returns the first failure. restic itself stops at a damaged point. */
+  /** Copies what can be copied, and returns the first failure. restic itself stops at a damaged backup. */
   async copyEach(from: Repository, points: readonly Stored[]): Promise<UserError | undefined> {
     const failureOf = (some: readonly Stored[]) =>
       this.copyFrom(from, some).then(
@@ -161,7 +161,7 @@ export class Repository {
     return first
   }
 
-  /** Forgets points, and frees the room that no other uses. Only `Remover` calls it. @throws UserError */
+  /** Forgets backups, and frees the room that no other uses. Only `Remover` calls it. @throws UserError */
   async forget(points: readonly Pick<Stored, 'id'>[]): Promise<void> {
     for (const ids of batches(points)) await this.locking(['forget', ...ids], UPKEEP)
     const left = new Set(points.length > 0 ? await this.snapshotIds() : [])

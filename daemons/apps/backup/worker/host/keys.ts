@@ -41,7 +41,7 @@ export async function saveKeys({ etcd, folder }: KeysOrder): Promise<string[]> {
     try {
       await write(keysFile(api), lines())
     } catch (error) {
-      // An etcd may lack one API, and fleet's user may not read all keys. Any other failure fails the point.
+      // An etcd may lack one API, and fleet's user may not read all keys. Any other failure fails the backup.
       if (!(error instanceof CopyError)) throw error
       if (error.kind === 'refused')
         notes.push(`fleet's user cannot read all keys of v${api}, so they are left out`)

@@ -1,4 +1,4 @@
-// The point of an app that no snapshot serves. docs/protocols/apps-backup.md, "One instant"
+// The backup of an app that no snapshot serves. docs/protocols/apps-backup.md, "One instant"
 
 import { statfsSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'

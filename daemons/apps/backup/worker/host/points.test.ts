@@ -1,4 +1,4 @@
-// A point is tagged whole only if it is of one instant. restic, mount, systemd and Docker are stand-ins.
+// A backup is tagged whole only if it is of one instant. restic, mount, systemd and Docker are stand-ins.
 
 import { once } from 'node:events'
 import { appendFile, mkdir, mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises'

@@ -1,4 +1,4 @@
-// A point is of one instant: docs/protocols/apps-backup.md, "One instant".
+// A backup is of one instant: docs/protocols/apps-backup.md, "One instant".
 
 import { describeFailure, UserError } from '#lib/errors.ts'
 import { runTool } from '#lib/host/run.ts'

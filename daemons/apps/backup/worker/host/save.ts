@@ -42,7 +42,7 @@ export async function sizesOf(
   return sizes
 }
 
-/** `save` mounts the data at its places in a point, and runs restic there. */
+/** `save` mounts the data at its places in a backup, and runs restic there. */
 export async function save(
   { app, access, tags, manifest, data, images }: PointOrder,
   { folder, progress }: WorkerContext,
@@ -57,7 +57,7 @@ export async function save(
     for (const [place, path] of Object.entries(data)) await bind(await sourceOf(path), `${cwd}/${place}`)
     if (images !== undefined) await bind(images, `${cwd}/${IMAGES_FOLDER}`)
     const time = new Date(at).toISOString().slice(0, 19).replace('T', ' ')
-    // Left to itself, restic would take an unfinished point as the parent.
+    // Left to itself, restic would take an unfinished backup as the parent.
     const base = parent === undefined ? ['--force'] : ['--parent', parent]
     const args = ['backup', '--host', app, '--tag', tags, '--time', time, ...base, ...(await namesIn(cwd))]
     const summary = (await new Repository(access).locking(args, { ...options, cwd, progress })).at(-1)
@@ -74,7 +74,7 @@ async function bind(source: string, target: string): Promise<void> {
   await runTool('mount', ['--rbind', '-o', 'ro', source, target])
 }
 
-/** `whole` makes a snapshot of restic count as a point. */
+/** `whole` makes a snapshot of restic count as a backup. */
 export async function whole({ access, data }: PointOrder, made: Made): Promise<Made> {
   const sizes = Object.keys(data).map(place => made.sizes?.[place] ?? Number.NaN)
   const bytes = sizes.reduce((sum, one) => sum + one, 0)

@@ -15,7 +15,7 @@ const SYNC_MS_MAX = 2 ** 31 - 1
 
 type Part = UnpackOrder['parts'][number]
 
-/** `unpack` restores parts of a point, and returns when they are on disk. */
+/** `unpack` restores parts of a backup, and returns when they are on disk. */
 export async function unpack(
   order: UnpackOrder,
   progress: (done: number) => void,
@@ -104,7 +104,7 @@ function filterOf({ place }: Part, without: readonly string[]): string[] {
   return ['/*', `!${pattern(`/${place}`)}`, ...without.map(pattern)].map(one => `--exclude=${one}`)
 }
 
-/** `targetOf` returns where a path of the point is unpacked. */
+/** `targetOf` returns where a path of the backup is unpacked. */
 function targetOf(parts: readonly Part[], path: string): string | undefined {
   const part = parts.find(({ place }) => isWithin(path, `/${place}`))
   return part && posix.join(part.into, posix.relative(posix.dirname(`/${part.place}`), path))
@@ -112,7 +112,7 @@ function targetOf(parts: readonly Part[], path: string): string | undefined {
 
 /**
  * `markChanged` lets restic skip the files whose size and time fit. Content may change without either, so the files
- * that differ between the two points get another time. It returns false if they cannot be told.
+ * that differ between the two backups get another time. It returns false if they cannot be told.
  */
 async function markChanged(
   repository: Repository,
