@@ -1,8 +1,8 @@
 import { placeOf } from '#lib/apps/archive/manifest.ts'
 import { encodeManifest, sentImages } from '#lib/apps/backup/manifest.ts'
 import { tagsOf } from '#lib/apps/backup/points.ts'
-import { type HomeRecord, hasPointOf, type Machine, writableOffsite } from '#lib/apps/backup/records.ts'
-import { CROWDED_PART, dueIn, everyOf, isAhead, spareBytes } from '#lib/apps/backup/schedule.ts'
+import { type HomeRecord, hasPointOf, writableOffsite } from '#lib/apps/backup/records.ts'
+import { dueIn, everyOf, isAhead } from '#lib/apps/backup/schedule.ts'
 import { policyOf } from '#lib/apps/backup/settings.ts'
 import type { Point } from '#lib/apps/backup/shapes.ts'
 import { shrinkOf } from '#lib/apps/backup/shrinking.ts'
@@ -11,16 +11,15 @@ import { UserError } from '#lib/errors.ts'
 import { Turns } from '#lib/turns.ts'
 import { STATUS } from '../restic/output.ts'
 import type { Failed, Made, Order, PointOrder, Results } from '../worker/orders.ts'
+import { BackupMachineChooser } from './chooser.ts'
 import { contentsOf, sharedPaths } from './contents.ts'
 import type { Context, Progress } from './context.ts'
 import { saveImages } from './images.ts'
 import type { Job, Jobs } from './jobs.ts'
 import type { Opened } from './keeper.ts'
-import type { Places, Site } from './places.ts'
+import type { Places } from './places.ts'
 import { problemOf, reasonOf, runWorker } from './work.ts'
 
-/** A backup machine may be away this long before another is chosen. It may only be restarting. */
-const AWAY_MINUTES_MAX = 30
 /** Backups that are due this soon share the snapshot of one that is due now. */
 const EARLY_MINUTES = 3
 /** Backups are made one at a time. The worker's unit knows this folder too. */
@@ -56,9 +55,8 @@ export class Maker {
   readonly #context: Context
   readonly #places: Places
   readonly #jobs: Jobs
+  readonly #chooser: BackupMachineChooser
   readonly #turns = new Turns()
-  /** By app, since when its backup machine has not answered. */
-  readonly #awaySince = new Map<string, number>()
   /** The apps whose last try has frozen them, and failed. */
   readonly #frozenInVain = new Set<string>()
 
@@ -66,6 +64,7 @@ export class Maker {
     this.#context = context
     this.#places = places
     this.#jobs = jobs
+    this.#chooser = new BackupMachineChooser(context, places)
   }
 
   /** Makes the timed backups that are due. */
@@ -275,7 +274,7 @@ export class Maker {
 
   /** `#chooseRepository` returns the repository for the next backup, and the record with its parent and number. */
   async #chooseRepository(app: string, old: HomeRecord, isUrgent: boolean) {
-    const { on, full } = await this.#backupMachineOf(app, old, isUrgent)
+    const { on, full } = await this.#chooser.choose(app, old, isUrgent)
     const offsite = on.id === old.home.id ? writableOffsite(this.#context.records) : undefined
     const [place, isDirect] = [offsite === undefined ? on.id : `offsite ${offsite.since}`, offsite && true]
     const crowded =
@@ -296,52 +295,4 @@ export class Maker {
       repository: offsite ? await this.#places.offsite(offsite, app) : this.#places.on(on, app),
     }
   }
-
-  /** `#backupMachineOf` returns the backup machine: the user's, the present one, the other with the most room, or this. */
-  async #backupMachineOf(
-    app: string,
-    record: HomeRecord,
-    isUrgent: boolean,
-  ): Promise<{ on: Machine; full?: Site | undefined }> {
-    const { fleet, records, machine, minuteMs } = this.#context
-    const [view, { on: present, isRefused, bytes = 0 }] = [fleet.view(), record]
-    if (view === undefined) return { on: present ?? this.#places.self() }
-    // A new one gets the history too, and must not be full again at once.
-    const needed = Math.max(bytes, records.get(`keeper.${app}`)?.bytes ?? 0)
-    const hasRoom = ({ id, usage }: Site): boolean =>
-      id === present?.id ? !isRefused && spareBytes(usage) > 0 : spareBytes(usage, CROWDED_PART) > needed
-    const chosen = policyOf(records.get('settings'), app).on
-    const full: Site[] = []
-    for (const id of new Set([chosen?.id, present?.id])) {
-      const other = id === machine.id ? undefined : view.machines.get(id ?? '')
-      const site = other && (await this.#places.site(other))
-      if (site?.state !== 'ready') continue
-      if (!hasRoom(site)) full.push(site)
-      else {
-        this.#awaySince.delete(app)
-        return { on: machineOf(site) }
-      }
-    }
-    const isAway =
-      present !== undefined && present.id !== machine.id && !full.some(({ id }) => id === present.id)
-    if (isAway && !isUrgent) {
-      if (!this.#awaySince.has(app)) this.#awaySince.set(app, performance.now())
-      if (performance.now() - this.#awaySince.get(app)! < AWAY_MINUTES_MAX * minuteMs)
-        throw new UserError(
-          `its backup machine ${present.name} is unreachable, or lacks the extension backup`,
-        )
-    }
-    this.#awaySince.delete(app)
-    const others = (await this.#places.sites())
-      .filter(({ id, state }) => id !== machine.id && state === 'ready')
-      .sort((a, b) => spareBytes(b.usage) - spareBytes(a.usage))
-    // This machine writes off-site. Without that place a crowded machine is better than its own disk, and reports itself.
-    const crowded = full.at(-1) ?? others[0]
-    const on = others.find(hasRoom) ?? (writableOffsite(records) ? undefined : crowded) ?? this.#places.self()
-    return { on: machineOf(on), full: crowded }
-  }
-}
-
-function machineOf({ id, name, ip }: Machine): Machine {
-  return { id, name, ip }
 }

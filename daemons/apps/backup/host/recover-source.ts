@@ -121,7 +121,7 @@ export function beforeText(before: number | undefined): string {
 export async function staleApps(
   { places, request }: RecoverCall,
   { kit, manifest }: Source,
-  formerTrial: RecoveryState,
+  trial: RecoveryState,
   apps: readonly AppState[],
 ): Promise<Map<string, ReadBackup | undefined>> {
   const stale = new Map<string, ReadBackup | undefined>()
@@ -136,10 +136,10 @@ export async function staleApps(
     }
     // A place that cannot be read fails the command: silence is no proof that it has nothing newer.
     const [newest] = (await (await places.offsite(kit.offsite, name, kit.password)).wholePoints()) ?? []
-    if (newest !== undefined && isStale(formerTrial, name, app.head, request.isSequel ? undefined : newest))
+    if (newest !== undefined && isStale(trial, name, app.head, request.isSequel ? undefined : newest))
       stale.set(
         name,
-        (app.head.transfer && formerTrial.read?.[name]) || {
+        (app.head.transfer && trial.read?.[name]) || {
           point: nameOf(newest),
           generation: (app.head.generation ?? 0) + 1,
         },

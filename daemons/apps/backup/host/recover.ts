@@ -49,23 +49,18 @@ export class Recovery {
     const [older] = olderMachines(sites)
     if (older !== undefined) throw new UserError(older)
     // The real cluster has gone on since a trial began, so the trial reads the place anew.
-    const formerTrial = old?.isTrial || resumed?.isDetached ? resumed : undefined
-    const source = await openSource(call, kit, formerTrial && !isSequel ? undefined : resumed?.point)
+    const trial = old?.isTrial || resumed?.isDetached ? resumed : undefined
+    const source = await openSource(call, kit, trial && !isSequel ? undefined : resumed?.point)
     const { manifest, point } = source
-    const hasKeys =
-      resumed?.hasKeys === true && (formerTrial === undefined || formerTrial.point === point.number)
-    const stale = formerTrial && (await staleApps(call, source, formerTrial, apps))
+    const hasKeys = resumed?.hasKeys === true && (trial === undefined || trial.point === point.number)
+    const stale = trial && (await staleApps(call, source, trial, apps))
     await checkHomes(call, manifest)
     const isDue = (name: string): boolean => {
       const head = apps.find(app => app.name === name)?.head
-      if (head === undefined) return formerTrial !== undefined || (resumed?.left.includes(name) ?? true)
+      if (head === undefined) return trial !== undefined || (resumed?.left.includes(name) ?? true)
       return (stale?.has(name) === true && head.transfer === undefined) || hasFailed(head)
     }
-    const notes = [
-      ...(isTrial ? [TRIAL] : []),
-      ...source.notes,
-      ...(formerTrial ? goneNotes(manifest, apps) : []),
-    ]
+    const notes = [...(isTrial ? [TRIAL] : []), ...source.notes, ...(trial ? goneNotes(manifest, apps) : [])]
     const body: RecoveryBody = { lines: [], notes, apps: [], failures: [], todo: [] }
     // The data of a drill must not go off-site, so the cluster stays a trial until that is replaced.
     if (!isTrial && manifest.apps.some(({ name, hasData }) => hasData && stale?.has(name)))
@@ -78,24 +73,21 @@ export class Recovery {
       sites,
       body,
     )
-    const fresh = `are those of ${timeText(point.at, Date.now())}${formerTrial ? ", which replace the trial's" : ''}`
+    const fresh = `are those of ${timeText(point.at, Date.now())}${trial ? ", which replace the trial's" : ''}`
     const keys = hasKeys ? 'are there already' : fresh
     body.lines = [`The cluster's keys, certificates and units ${keys}.`, ...entries.map(({ line }) => line)]
     if (!hasKeys)
       body.lines.push(...manifest.units.map(({ name, desiredState }) => `unit ${name}, ${desiredState}`))
-    body.todo = [
-      ...(body.isStillTrial ? [STILL_TRIAL] : []),
-      ...todoOf(entries, manifest, formerTrial ? apps : []),
-    ]
+    body.todo = [...(body.isStillTrial ? [STILL_TRIAL] : []), ...todoOf(entries, manifest, trial ? apps : [])]
     if (isPlan) return body
     const left = manifest.apps.filter(app => !app.isUndeployed && isDue(app.name)).map(({ name }) => name)
     // Any restore that succeeds from now on ends an app's staleness, also one of an older backup by hand.
     const awaited = [...(stale ?? [])].flatMap(([name, one]) => (one ? [[name, one] as const] : []))
-    const read = { ...formerTrial?.read, ...Object.fromEntries(awaited) }
-    const recovery = resumed && !formerTrial ? resumed : { read, point: point.number, left, hasKeys }
+    const read = { ...trial?.read, ...Object.fromEntries(awaited) }
+    const recovery = resumed && !trial ? resumed : { read, point: point.number, left, hasKeys }
     await this.#takeOver(source, recovery, {
       isTrial: isTrial || body.isStillTrial === true,
-      followsTrial: formerTrial !== undefined,
+      followsTrial: trial !== undefined,
     })
     for (const entry of entries)
       await beginApp(call, entry, source).then(
