@@ -74,6 +74,7 @@ async function restartsOf(servers: readonly Server[]): Promise<number> {
   return consoles.join().split('reboot: Restarting system').length - 1
 }
 
+/** `rentServer` turns a server on that has a disk for building, and does not wait for its boot. */
 export function rentServer(site: Site, { user }: Operator, memoryMib: number): Promise<Server> {
   return site.rent({ key: user.publicKey, memoryMib, cpus: memoryMib > 1024 ? 2 : 1, diskGib: 16 })
 }

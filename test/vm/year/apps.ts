@@ -65,6 +65,8 @@ export const ADD_TOKEN = psql(
   `insert into api_keys (user_id, token, description) select id, '${TOKEN}', 'test' from users`,
 )
 
+export type AppName = 'reader' | 'blog' | 'www'
+
 interface App {
   host: string
   /** A page that answers 200 when the app works. */
@@ -77,7 +79,7 @@ interface App {
   list?: string
 }
 
-export const APPS = {
+export const APPS: Record<AppName, App> = {
   reader: {
     host: 'reader.example.com',
     page: '/healthcheck',
@@ -109,11 +111,9 @@ export const APPS = {
     request: () => ({ path: '/' }),
     acknowledged: 200,
   },
-} satisfies Record<string, App>
+}
 
 export const WITH_DATA = ['reader', 'blog'] as const
-
-export type AppName = keyof typeof APPS
 
 /** `writeProjects` puts test/demo/reader with a timed job into the owner's folder, and the other apps into folders below it. */
 export async function writeProjects(owner: Operator): Promise<void> {

@@ -34,6 +34,7 @@ async function runCi(
   return await owner.enter(`mkdir -p ~/job && cd ~/job\n${ciScripts().github.replace('web=', 'app=')}`)
 }
 
+/** `securityFix` publishes Debian's real fix of openssl, and lets the builder's night begin. */
 export async function securityFix(t: Test, year: Year): Promise<void> {
   const { owner, debian, schedule, living } = year
   const systems = () => Promise.all(living.map(({ address }) => owner.ssh(`core@${address}`, SYSTEM)))
@@ -65,6 +66,7 @@ export async function securityFix(t: Test, year: Year): Promise<void> {
   t.match(await enter(year, 'orlop cluster status'), 'No fix waits')
 }
 
+/** `deployFromCi` gives reader a new image, and with it a migration. */
 export async function deployFromCi(t: Test, year: Year): Promise<void> {
   const accounts = await underRequests(year, 'a deploy from CI', async visitors => {
     t.match(await runCi(year, 'good', { COMMIT: 'good' }), { status: 0, text: /reader runs revision 2$/ })
@@ -74,6 +76,7 @@ export async function deployFromCi(t: Test, year: Year): Promise<void> {
   t.equal(await output(year, 'orlop exec -T reader app printenv COMMIT'), 'good\n')
 }
 
+/** `badDeploy` follows `deployFromCi` with an image that does not start, and then with its correction. */
 export async function badDeploy(t: Test, year: Year): Promise<void> {
   const accounts = await underRequests(year, 'a bad deploy from CI, and its correction', async visitors => {
     // The migration passes, and the program then finds that it cannot listen.
@@ -89,6 +92,7 @@ export async function badDeploy(t: Test, year: Year): Promise<void> {
   nothingIsLost(t, accounts)
 }
 
+/** `newerImage` moves WordPress's tag in the registry. */
 export async function newerImage(t: Test, year: Year): Promise<void> {
   const { owner, site, registry, living } = year
   await registry.push('library/wordpress', '6', { IMAGE: 'newer' })
@@ -103,5 +107,5 @@ export async function newerImage(t: Test, year: Year): Promise<void> {
   })
   nothingIsLost(t, accounts)
   await enter(year, 'orlop apps blog')
-  t.match((await appOf(year, 'blog')).history.at(-1), { by: 'auto-update' })
+  t.match((await appOf(year, 'blog')).history!.at(-1), { by: 'auto-update' })
 }

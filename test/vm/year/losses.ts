@@ -8,7 +8,7 @@ import { failuresOf } from '../../apps/lib/dns/visitor.ts'
 import { typed } from '../../lib/manual.ts'
 import { rentServer } from '../builder/scene.ts'
 import { Operator } from '../servers/lib/operator.ts'
-import { APPS, WITH_DATA } from './apps.ts'
+import { APPS, type AppName, WITH_DATA } from './apps.ts'
 import { HOME, untilProtected, untilServed } from './first-day.ts'
 import { enter, output, told } from './owner.ts'
 import { SERVER_MIB, SIZES_MIB, type Year } from './scene.ts'
@@ -33,6 +33,7 @@ function hasRowsUntil(t: Test, name: string, lostAt: readonly number[], at: numb
   )
 }
 
+/** `deathOfHome` cuts the power of the machine with all data, and checks the messages against the rows. */
 export async function deathOfHome(t: Test, year: Year): Promise<void> {
   await untilProtected(year)
   const messages = { reader: '', blog: '' }
@@ -61,6 +62,7 @@ export async function deathOfHome(t: Test, year: Year): Promise<void> {
   hasRowsUntil(t, 'blog', accounts.blog.lostAt, timeIn(messages.blog, 'Its data is of'))
 }
 
+/** `replacement` follows `deathOfHome`: the owner removes the dead machine, and adds a new server. */
 export async function replacement(t: Test, year: Year): Promise<void> {
   const accounts = await underRequests(year, 'the machine is replaced', async visitors => {
     await enter(year, typed('production.md', 'orlop cluster remove'))
@@ -77,6 +79,7 @@ export async function replacement(t: Test, year: Year): Promise<void> {
   await enter(year, 'orlop backups')
 }
 
+/** `recovery` turns all machines off. Somebody who has only the recovery kit then makes a new cluster. */
 export async function recovery(t: Test, year: Year): Promise<void> {
   const { site, debian, owner: former, living } = year
   let backups: BackupsBody
@@ -99,7 +102,8 @@ export async function recovery(t: Test, year: Year): Promise<void> {
     await untilServed(year)
     await untilAnswered(visitors)
   })
-  for (const { name, offsite } of backups!.apps) hasRowsUntil(t, name, accounts[name].lostAt, offsite!.at)
+  for (const { name, offsite } of backups!.apps)
+    hasRowsUntil(t, name, accounts[name as AppName].lostAt, offsite!.at)
   const { headers } = await site.visit(`https://${APPS.blog.host}/`, living[0]!)
   t.ok(headers['x-image'], "WordPress's files are back")
   t.equal(year.authority.issued, 3, 'the certificates are those of the first day')

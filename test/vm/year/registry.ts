@@ -19,7 +19,7 @@ export class Registry {
   readonly #index: Record<string, string> = {}
   readonly #server = createServer((request, response) => this.#current.emit('request', request, response))
   /** It reads the index once, so each push replaces it. */
-  #current: Server
+  #current!: Server
 
   private constructor(folder: string) {
     this.#folder = folder
@@ -53,7 +53,7 @@ export class Registry {
     const manifest = await this.#read(this.#index[`${repository}:*`]!)
     const settings = await this.#read(manifest.config.digest)
     settings.config.Env = [
-      ...settings.config.Env.filter(line => !(line.split('=')[0] in variables)),
+      ...settings.config.Env.filter((line: string) => !(line.split('=')[0]! in variables)),
       ...Object.entries(variables).map(pair => pair.join('=')),
     ]
     Object.assign(manifest.config, await this.#store(settings))
