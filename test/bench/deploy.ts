@@ -7,7 +7,7 @@ import { chooseAccelerator } from '../../build/vm/machine/host/accelerator.ts'
 import { PublicCluster } from '../vm/apps/public.ts'
 import { openLaboratory } from '../vm/lib/image.ts'
 import { Orlops } from './deploy/orlop.ts'
-import { goalsOf, reportOf, type Sample } from './deploy/report.ts'
+import { formatStages, goalsOf, reportOf, type Sample } from './deploy/report.ts'
 import { Swarms } from './deploy/swarm.ts'
 import { PARTS, type Part, Turn } from './deploy/turn.ts'
 import { describeHost } from './host.ts'
@@ -78,7 +78,7 @@ async function main(): Promise<void> {
       await saveResults('deploy', { samples, done, machine })
     }
   const deploy = paragraphs(measuredBy('deploy', machine), reportOf(samples))
-  process.stdout.write(`${paragraphs(deploy, formatGoals(goalsOf(samples)))}\n`)
+  process.stdout.write(`${paragraphs(deploy, formatStages(samples), formatGoals(goalsOf(samples)))}\n`)
   if (values.rounds === undefined && values.only === undefined) await publish({ deploy })
 }
 

@@ -16,6 +16,7 @@ import { measureFsync } from './etcd/host/fsync.ts'
 import { measureLoads } from './etcd/host/load.ts'
 import { openStage } from './etcd/host/stage.ts'
 import { measureWatches } from './etcd/host/watch.ts'
+import { forPage } from './etcd/page.ts'
 import { etcdGoals, formatResults } from './etcd/report.ts'
 import type { CaseResult, EtcdResults, Pair } from './etcd/results.ts'
 import { V3_IDS } from './etcd/v3/cases.ts'
@@ -46,9 +47,15 @@ cases: ${CASE_IDS.join(' ')
   .replaceAll(/(.{1,104})(?: |$)/g, '$1\n       ')
   .trimEnd()}
 
-Writes bench-results/etcd.json and etcd-v3.json. Each API has a section in docs/measurements.md, which is written only when
-all its cases were measured. ORLOP_ETCD names the command of another server to measure in place of ours (words
-separated by spaces); nothing is written then. Run it on an idle machine.
+Writes bench-results/etcd.json and etcd-v3.json. Each API has a section in docs/measurements.md, with the main cases and
+all in which ours loses. It is written only when all cases were measured. ORLOP_ETCD names the command of another server to
+measure in place of ours (words separated by spaces); nothing is written then. Run it on an idle machine.
+
+That page has the method. Of the cases that it leaves out:
+- "1 × 64" is how Go's client works: 64 calls under way on one connection.
+- The original maps its database, so its RSS includes pages of that file. Ours reads its files, whose cache is in no RSS.
+- Rounds on one cluster are not independent, so the interval of --against is too narrow: confirm a loss by a second run.
+test/bench/etcd-load.ts runs v3's load generator alone, for a profile.
 `
 /** Restarts and kills are counted for each server. */
 const QUICK = { rounds: 1, seconds: 2, restarts: 1, kills: 3, keys: 20_000 }
@@ -171,7 +178,7 @@ async function measure(
 async function write(part: Part, results: EtcdResults): Promise<void> {
   await saveResults(part.name, results)
   const measured = new Set(results.cases.map(({ id }) => id))
-  if (part.ids.every(id => measured.has(id))) await publish({ [part.name]: part.format(results) })
+  if (part.ids.every(id => measured.has(id))) await publish({ [part.name]: part.format(forPage(results)) })
 }
 
 /** The bench finds leaders through the v2 API. */

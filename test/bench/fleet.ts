@@ -33,7 +33,9 @@ usage: npm run bench:fleet [-- --no-machines] [-- --original] [-- --json]
 For each size: the engine's own time to place all units and to react to the loss of a machine, the same through a real
 etcd, the requests of a machine while nothing changes, and the memory of the daemon that leads. Then the machines of
 \`npm start\` are booted, and a hundred units are started on them.
-Writes bench-results/fleet.json, fleet-original.json and their sections of docs/measurements.md. Run it on an idle machine.
+Requests to the original etcd are counted on the wire, between two real daemons and one member. Each gRPC message of a daemon and
+each HTTP/2 ping counts. The figure is one idle minute, plus a tenth of the listing of units that a daemon repeats every ten minutes.
+Writes bench-results/fleet.json and fleet-original.json, and the former's section of docs/measurements.md. Run it on an idle machine.
 `
 const SIZES = [3, 100, 1000]
 const MACHINES_ON_ORIGINAL = 100
@@ -98,7 +100,6 @@ async function measureOriginal(): Promise<FleetOnOriginal> {
   process.stderr.write(`${formatGoals(goalsOnOriginal(original))}\n`)
   if (goalsOnOriginal(original).some(isMissed)) process.exitCode = 1
   await saveResults('fleet-original', original)
-  await publish({ 'fleet-original': formatOnOriginal(original) })
   return original
 }
 

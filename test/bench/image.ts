@@ -39,6 +39,9 @@ usage: npm run bench:image [-- FLAG...]
   --rounds N         start each cluster so often (default: 3)
   --no-memory        skip the memory. With --no-zstd and --rounds 1 a comparison takes 5 minutes.
 
+The phases of a build overlap, so they do not add up to the whole. Variants boot in turns, five times each. Without KVM, single
+boots of one image differ by up to 13 s, so a difference of a few seconds is noise.
+
 With --no-cold --no-variants it refreshes sizes, boot and memory of the default image in a few minutes.
 Writes bench-results/image.json, and the sections of docs/measurements.md that it measured completely.
 Run it on an idle machine: boots under TCG take all cores.

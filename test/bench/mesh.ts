@@ -25,7 +25,8 @@ usage: npm run bench:mesh [-- --no-memory | --only-closed]
   --no-memory     measure the throughput alone, on one cluster
   --only-closed   print the idle memory of a closed cluster's members, and write nothing; takes about 5 minutes
 
-Writes bench-results/mesh.json, and its sections of docs/measurements.md. Run it on an idle host.
+Memory is MemTotal − MemAvailable on each machine, with etcd and fleet running and Docker not started.
+Writes bench-results/mesh.json, and the throughput's section of docs/measurements.md. Run it on an idle host.
 `
 /** The last release without the mesh. */
 const BEFORE = '6acda97'
@@ -58,7 +59,7 @@ async function main(): Promise<void> {
   const sections = meshSections(results)
   process.stdout.write(`${[...Object.values(sections), formatGoals(meshGoals(results))].join('\n\n')}\n`)
   await saveResults('mesh', results)
-  await publish(sections)
+  await publish({ 'mesh-throughput': sections['mesh-throughput']! })
 }
 
 /** A closed cluster has the sockets of all daemons, so this shows the cost of one that is not used, such as appd. */
@@ -68,7 +69,7 @@ async function printClosed(): Promise<void> {
     return await idleMemory(lab)
   })
   process.stdout.write(
-    `idle members of a closed cluster: ${each.join(', ')} MiB; compare with docs/measurements.md\n`,
+    `idle members of a closed cluster: ${each.join(', ')} MiB; compare with docs/measurements.md, "The first start"\n`,
   )
 }
 

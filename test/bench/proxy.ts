@@ -11,7 +11,7 @@ import { findOriginals } from '../compat/lib/programs.ts'
 import { layReleased } from '../lib/released.ts'
 import { runWrk } from './etcd/host/load.ts'
 import { describeHost } from './host.ts'
-import { publish, runBench, saveResults } from './output.ts'
+import { runBench, saveResults } from './output.ts'
 import { formatGoals, measuredBy, paragraphs, type Target, table } from './tables.ts'
 import { median } from './timing.ts'
 
@@ -22,7 +22,9 @@ configuration and with that of ${BEFORE}. It starts no machine, and takes about 
 
 usage: npm run bench:proxy
 
-Writes bench-results/proxy.json, and its section of docs/measurements.md.
+wrk asks each proxy for one route by plain HTTP, with a browser's nine headers, over 32 connections; the service answers four
+bytes. They take 50 turns of 1 s each, in alternating order. The rates are medians, and the ratio is the median of the turns' ratios.
+Writes bench-results/proxy.json.
 `
 /** The host's speed varies from second to second, so the turns are short and many. */
 const ROUNDS = 50
@@ -69,7 +71,6 @@ async function main(): Promise<void> {
   const goals = rows.map(({ load, ratio }): Target => [load, ratio, '≥', RATIO_MIN])
   process.stdout.write(`${paragraphs(proxy, formatGoals(goals))}\n`)
   await saveResults('proxy', { turns, machine })
-  await publish({ proxy })
 }
 
 async function startProxies(endings: AsyncDisposableStack): Promise<Sides<LoneProxy>> {

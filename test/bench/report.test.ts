@@ -123,11 +123,7 @@ t.test('the headlines and the README agree with the tables', async t => {
 
 t.test('a bench refreshes its sections, and writes no goal', async t => {
   const root = t.testdir(checkout)
-  const others = {
-    'update-server': formatServer(server),
-    http: formatHttp(http),
-    update: formatUpdates(updates),
-  }
+  const others = { http: formatHttp(http), update: formatUpdates(updates) }
   await publish({ ...imageSections(whole), ...others }, root)
   const [fresh] = await pagesIn(root)
   t.equal(sectionOf(fresh, 'http'), others.http)
@@ -166,18 +162,18 @@ t.test('a run replaces only the sections that it measured completely', t => {
   t.strictSame(written(defaultAlone), ['image', 'boot'])
   const variants = [{ name: 'default' }, { name: 'minimal', imageBytesZstd: 1 }]
   t.strictSame(written({ ...bare, imageBytesZstd: 1, variants }), ['image', 'variant-sizes'])
-  t.strictSame(written(whole), ['image', 'boot', 'build', 'variant-sizes', 'variant-boots'])
+  t.strictSame(written(whole), ['image', 'boot', 'variant-sizes'])
   t.match(formatResults(bare), '| raw image, zstd -19 | – |', 'the terminal shows the rest')
   t.end()
 })
 
 t.test('each figure of the image stands once', t => {
-  const sections = imageSections(whole)
-  t.match(sections.image, '| 6 others | 15.0 MB |\n| together | 190.0 MB |')
+  const [sections, terminal] = [imageSections(whole), formatResults(whole)]
+  t.match(terminal, '| 6 others | 15.0 MB |\n| together | 190.0 MB |')
   t.match(sections.boot, '| boot to login | 22.0 s |')
-  t.match(sections.build, /---:\|\n\| Unpacking \| 21 s \|$/, 'a phase that ran twice is one row')
+  t.match(terminal, /---:\|\n\| Unpacking \| 21 s \|\n\n/, 'a phase that ran twice is one row')
   t.match(sections['variant-sizes'], /---:\|\n\| minimal \| 117\.0 MB \|$/)
-  t.match(sections['variant-boots'], /---:\|\n\| minimal \| −3 MiB \| \+5 s \|$/)
+  t.match(terminal, /---:\|\n\| minimal \| −3 MiB \| \+5 s \|$/)
   t.end()
 })
 

@@ -56,16 +56,20 @@ export function imageSections(results: ImageResults): Record<string, string> {
   const sections = {
     image: results.imageBytesZstd === undefined ? '' : sizeSection(results),
     boot: bootSection(results),
-    build: buildSection(results),
     'variant-sizes': variantSizeSection(results),
-    'variant-boots': variantBootSection(results),
   }
   return Object.fromEntries(Object.entries(sections).filter(([, text]) => text !== ''))
 }
 
-/** `formatResults` returns the tables for the terminal, which has the sizes even without zstd. */
+/** `formatResults` returns the tables for the terminal, which has more than the page, and the sizes even without zstd. */
 export function formatResults(results: ImageResults): string {
-  return paragraphs(...Object.values({ image: sizeSection(results), ...imageSections(results) }))
+  const components = componentRows(results.components).map(([name, bytes]) => [name, megabytes(bytes)])
+  return paragraphs(
+    ...Object.values({ image: sizeSection(results), ...imageSections(results) }),
+    table(['in the root, uncompressed', 'size'], components),
+    buildSection(results),
+    variantBootSection(results),
+  )
 }
 
 /** `imageGoals` returns the limits that the image is built to. */
@@ -107,12 +111,7 @@ function sizeSection(results: ImageResults): string {
     ['initrd', megabytes(results.initrdBytes)],
     ['JavaScript in the orlop binary', `${(results.bundleBytes / 1000).toFixed(0)} kB`],
   ]
-  const components = componentRows(results.components).map(([name, bytes]) => [name, megabytes(bytes)])
-  return paragraphs(
-    measuredBy('image', results.machine),
-    table(['what', 'size'], sizes),
-    table(['in the root, uncompressed', 'size'], components),
-  )
+  return paragraphs(measuredBy('image', results.machine), table(['what', 'size'], sizes))
 }
 
 function bootSection(results: ImageResults): string {
@@ -164,7 +163,7 @@ function variantSizeSection({ variants: [, ...variants] = [] }: ImageResults): s
   return rows.length === 0 ? '' : paragraphs(SIZES_BY, table(['variant', 'raw image, zstd -19'], rows))
 }
 
-/** Only differences: the default image's own figures stand in the section of boots, which may be of another run. */
+/** Only differences: the default image's own figures stand in the section of boots. */
 function variantBootSection({ variants: [base, ...variants] = [], machine }: ImageResults): string {
   const rows = variants.flatMap(({ name, idleMemoryMiB, sshSeconds }) => {
     if (idleMemoryMiB === undefined || sshSeconds === undefined) return []

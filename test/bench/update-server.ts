@@ -12,7 +12,7 @@ import { makeToken } from '../../update-engine/server/host/tokens.ts'
 import { blocksOf } from '../lib/update/machine.ts'
 import { Mirror } from '../lib/update/mirror.ts'
 import { cpuMicros, describeHost } from './host.ts'
-import { publish, ROOT, saveResults } from './output.ts'
+import { ROOT, saveResults } from './output.ts'
 import { load, percentile } from './server/load.ts'
 import { formatServer, type ServerResults, serverGoals } from './server/report.ts'
 import { formatGoals } from './tables.ts'
@@ -23,7 +23,9 @@ const HELP = `Measures the update server on one core: update checks a second, an
 usage: npm run bench:update-server [-- --machines 10000] [-- --seconds 20]
 
 It runs at full load, then at a steady 5,000 checks a second while lists of machines are requested.
-Writes bench-results/update-server.json and, with 10,000 machines, its section of docs/measurements.md. Run it on an idle machine.
+A load generator on another core plays the machines, over 32 persistent connections. At the steady rate a check's latency counts
+from when it was due, so it includes the wait for a free connection.
+Writes bench-results/update-server.json. Run it on an idle machine.
 `
 const RATE = 5000
 const CONNECTIONS = 32
@@ -35,7 +37,6 @@ const LISTS = [
   '?search=core-01',
   '?sort=version&limit=1000',
 ]
-const MACHINES = 10_000
 
 const { values } = parseArgs({
   options: {
@@ -102,7 +103,6 @@ async function main(machines: number, seconds: number): Promise<void> {
     }
     process.stdout.write(`${formatServer(found)}\n\n${formatGoals(serverGoals(found))}\n`)
     await saveResults('update-server', found)
-    if (machines === MACHINES) await publish({ 'update-server': formatServer(found) })
   } finally {
     server.child.kill()
     await once(server.child, 'exit')

@@ -5,7 +5,7 @@ import type { Test } from 'tap'
 import { openServers } from '../cli/lib/servers.ts'
 import { installPackage } from '../vm/servers/lib/operator.ts'
 import { describeHost } from './host.ts'
-import { publish, runBench, saveResults } from './output.ts'
+import { runBench, saveResults } from './output.ts'
 import { formatGoals, measuredBy, paragraphs, table } from './tables.ts'
 import { median } from './timing.ts'
 
@@ -14,7 +14,8 @@ and OpenSSH. Takes about two minutes.
 
 usage: npm run bench:verbs
 
-Writes bench-results/verbs.json, and its section of docs/measurements.md.
+The machines are on the loopback. The figures are processor time, and so leave out the network's delay.
+Writes bench-results/verbs.json.
 `
 const ROUNDS = 9
 const SECONDS_MAX = 0.5
@@ -76,7 +77,6 @@ async function main(): Promise<void> {
   const goals = formatGoals(rows.map(([what, { seconds }, own]) => [what, seconds - own, '≤', SECONDS_MAX]))
   process.stdout.write(`${verbs}\n\n${goals}\n`)
   await saveResults('verbs', { apps, deploy, fleetctl, compose, machine })
-  await publish({ verbs })
 }
 
 await runBench('verbs', main)

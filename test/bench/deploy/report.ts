@@ -1,4 +1,4 @@
-import { paragraphs, type Target, table } from '../tables.ts'
+import { type Target, table } from '../tables.ts'
 import { median } from '../timing.ts'
 import type { Side } from './side.ts'
 import type { Stage } from './stages.ts'
@@ -44,27 +44,28 @@ function rowsOf(samples: readonly Sample[]) {
   })
 }
 
-/** `reportOf` returns the medians, and the stages of the round that has Orlop's median. */
+/** `reportOf` returns the medians. */
 export function reportOf(samples: readonly Sample[]): string {
-  const rows = rowsOf(samples)
-  const staged = rows.flatMap(({ what, ours }) =>
+  return table(
+    ['seconds', 'Orlop', 'Swarm', 'ratio', 'failed requests of all rounds: Orlop', 'Swarm'],
+    rowsOf(samples).map(({ what, ours, theirs, ratio }) => [
+      CASES[what],
+      ...[seconds(ours.ms), seconds(theirs.ms), ratio.toFixed(2), ours.failed, theirs.failed],
+    ]),
+  )
+}
+
+/** `formatStages` returns the stages of the round that has Orlop's median, for the terminal. */
+export function formatStages(samples: readonly Sample[]): string {
+  const staged = rowsOf(samples).flatMap(({ what, ours }) =>
     samples.filter(one => one.what === what && one.ms === ours.ms && one.stages?.length).slice(0, 1),
   )
-  return paragraphs(
-    table(
-      ['seconds', 'Orlop', 'Swarm', 'ratio', 'failed requests of all rounds: Orlop', 'Swarm'],
-      rows.map(({ what, ours, theirs, ratio }) => [
-        CASES[what],
-        ...[seconds(ours.ms), seconds(theirs.ms), ratio.toFixed(2), ours.failed, theirs.failed],
-      ]),
-    ),
-    table(
-      ["where Orlop's seconds go", ...staged.map(({ what }) => CASES[what])],
-      (staged[0]?.stages ?? []).map(([title], at) => [
-        title,
-        ...staged.map(({ stages }) => seconds(stages![at]![1])),
-      ]),
-    ),
+  return table(
+    ["where Orlop's seconds go", ...staged.map(({ what }) => CASES[what])],
+    (staged[0]?.stages ?? []).map(([title], at) => [
+      title,
+      ...staged.map(({ stages }) => seconds(stages![at]![1])),
+    ]),
   )
 }
 

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { formatGoals } from '../tables.ts'
 import { CASE_IDS, goalOf, LOAD_CASES, QUICK_IDS, selectCases } from './cases.ts'
+import { forPage } from './page.ts'
 import { etcdGoals, formatResults } from './report.ts'
 import { type EtcdResults, quantile, resultOf, turnsOf } from './results.ts'
 import { parseLoad } from './wrk.ts'
@@ -112,6 +113,25 @@ t.test('a result is the median of its rounds', t => {
   t.equal(quantile([5, 1, 4, 2, 3], 0.5), 3)
   t.equal(quantile([1, 2, 3], 1), 3)
   t.throws(() => quantile([], 0.5), RangeError)
+  t.end()
+})
+
+t.test('the page has the main cases, and each in which ours loses', t => {
+  const one = (id, unit, ours) => resultOf(id, unit, { ours: [ours], theirs: [2] })
+  const kept = [
+    one('put-3-64', 'req/s', 3),
+    one('put-3-64-p99', 'ms', 1),
+    one('put-1-1', 'req/s', 1),
+    one('get-1-1', 'req/s', 3),
+    one('get-1-1-p99', 'ms', 3),
+    one('watch-1-1000', 'ms', 3),
+  ]
+  const won = [
+    one('watch-1-1000-p50', 'ms', 1),
+    one('v3-put-1-64', 'req/s', 3),
+    one('v3-put-1-64-generator', '%', 3),
+  ]
+  t.strictSame(forPage({ ...results, cases: [...kept, ...won] }).cases, kept)
   t.end()
 })
 

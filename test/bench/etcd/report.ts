@@ -29,7 +29,7 @@ const LOAD_HEADINGS = [
   'p99 ratio',
 ]
 
-/** `formatResults` returns the section of docs/measurements.md. */
+/** `formatResults` returns the tables of the cases that it is given. */
 export function formatResults(results: EtcdResults): string {
   const byId = new Map(results.cases.map(result => [result.id, result]))
   const others = Object.entries(NAMES).flatMap(([id, name]) => {

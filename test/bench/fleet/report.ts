@@ -115,7 +115,7 @@ export function fleetGoals({ cases }: FleetResults): Target[] {
   })
 }
 
-/** `formatOnOriginal` returns its section of docs/measurements.md. It names no host, since the counts do not depend on one. */
+/** `formatOnOriginal` returns a table for the terminal. It names no host, since the counts do not depend on one. */
 export function formatOnOriginal({ machines, units, follower, leader }: FleetOnOriginal): string {
   const headings = ['store', 'machines', 'units', 'idle etcd requests a minute: a follower', 'the leader']
   return table(headings, [['the original etcd, by v3', machines, units, number(follower), number(leader)]])

@@ -9,7 +9,7 @@ export interface MeshResults extends Throughput {
   machine: HostFacts
 }
 
-/** `meshSections` returns the sections of docs/measurements.md that were measured. */
+/** `meshSections` returns the tables that were measured. */
 export function meshSections(results: MeshResults): Record<string, string> {
   const { idleMemoryMiB: memory, containersMbit, bareMbit, machine } = results
   const section = (title: string, unit: string, rows: Record<string, number[]>): string => {

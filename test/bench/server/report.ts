@@ -17,7 +17,7 @@ export interface ServerResults {
   machine: HostFacts
 }
 
-/** `formatServer` returns the section of docs/measurements.md. */
+/** `formatServer` returns the table for the terminal. */
 export function formatServer(results: ServerResults): string {
   const { machine, steady, machines, checksPerSecond, p99Ms, listMs, rssMiB, cpuMicrosPerCheck } = results
   const atRate = `at ${steady.rate} checks a second`

@@ -21,7 +21,7 @@ const LOAD_HEADINGS = [
 
 const grouped = (count: number): string => count.toLocaleString('en-US')
 
-/** `formatV3Results` returns the section of docs/measurements.md; `keys` is the number that `v3-memory` stored. */
+/** `formatV3Results` returns the tables of the cases that it is given; `keys` is the number that `v3-memory` stored. */
 export function formatV3Results(results: EtcdResults, keys: number): string {
   const found: Found = new Map(results.cases.map(result => [result.id, result]))
   const rows = namesOf(keys).flatMap(([id, name]) => {
