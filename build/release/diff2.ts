@@ -1,4 +1,4 @@
-// The writer of patch format 2: docs/protocols/update-patches.md, "Format 2".
+// The writer of patch format 2: docs/protocols/update.md, "Format 2".
 
 import { hash } from 'node:crypto'
 import { type ByteRange, cutRange } from '../../update-engine/agent/source.ts'

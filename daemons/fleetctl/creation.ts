@@ -62,7 +62,7 @@ export async function lookAhead(words: readonly string[], client: Client): Promi
 }
 
 /**
- * `missingUnit` finds out what must be written so that a unit is in the registry (docs/protocols/fleet.md, "fleetctl").
+ * `missingUnit` finds out what must be written so that a unit is in the registry.
  * It takes the text from a file or a template, and writes nothing.
  *
  * A unit that is replaced keeps its desired state, so that one that runs is restarted once, where it is.

@@ -8,7 +8,7 @@ import { type ConnectOptions, Failure, type Io, type SshOptions } from './io.ts'
 const API_ENDPOINT = 'unix:///var/run/fleet.sock'
 const ETCD_ENDPOINTS = 'http://127.0.0.1:2379,http://127.0.0.1:4001'
 
-/** `GLOBAL_FLAGS` may appear before or after the name of any command (docs/fleetctl.md, "Global options"). */
+/** `GLOBAL_FLAGS` may appear before or after the name of any command. */
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   {
     names: ['endpoint'],

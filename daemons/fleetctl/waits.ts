@@ -4,8 +4,7 @@ import type { Look } from './looks.ts'
 import { View } from './view.ts'
 
 /**
- * `fleetctl` polls the cluster every `POLL_MS`. One attempt covers the polls that fit into `ATTEMPT_MS`
- * (docs/protocols/fleet.md, "fleetctl").
+ * `fleetctl` polls the cluster every `POLL_MS`. One attempt covers the polls that fit into `ATTEMPT_MS`.
  */
 const POLL_MS = 250
 const ATTEMPT_MS = 2_000

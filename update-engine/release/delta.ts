@@ -1,4 +1,4 @@
-// A delta of bsdiff's kind: docs/protocols/update-patches.md, "Deltas". A rebuilt program is the old one, shifted, with
+// A delta of bsdiff's kind: docs/protocols/update.md, "Deltas". A rebuilt program is the old one, shifted, with
 // other addresses in it. So a delta copies long runs that mostly agree, and then corrects single bytes.
 
 import { UserError } from '#lib/errors.ts'

@@ -1,4 +1,4 @@
-// The reader of patch format 2: docs/protocols/update-patches.md, "Format 2". It holds one section and one part at a time.
+// The reader of patch format 2: docs/protocols/update.md, "Format 2". It holds one section and one part at a time.
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { UserError } from '#lib/errors.ts'

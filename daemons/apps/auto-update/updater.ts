@@ -1,4 +1,4 @@
-// The leader's work on the images of apps: docs/protocols/apps-auto-update.md.
+// The leader's work on the images of apps: docs/protocols/apps.md, "Updates of images".
 
 import {
   type Failed,

@@ -1,4 +1,4 @@
-// The owner of a name: docs/protocols/apps-dns.md, "Names". In doubt it is somebody else's.
+// The owner of a name: docs/protocols/apps-ingress.md, "DNS". In doubt it is somebody else's.
 
 import { wildcardOver } from '#lib/apps/ingress/hosts.ts'
 import { flagWord } from '#lib/apps/ingress/spelling.ts'

@@ -1,4 +1,4 @@
-// The pauses after a provider's errors: docs/protocols/apps-dns.md, "Failures".
+// The pauses after a provider's errors: docs/protocols/apps-ingress.md, "DNS".
 
 import type { ProviderError } from '#lib/dns/provider.ts'
 import type { DnsBody } from '#lib/dns/shapes.ts'

@@ -1,4 +1,4 @@
-// The addresses that should get visitors: docs/protocols/apps-dns.md, "Addresses".
+// The addresses that should get visitors: docs/protocols/apps-ingress.md, "DNS".
 
 import type { FleetView } from '#lib/apps/rollout/view.ts'
 import { isPublicAddress } from '#lib/dns/addresses.ts'

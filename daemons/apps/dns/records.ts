@@ -1,4 +1,4 @@
-// The keys below /_orlop/dns: docs/protocols/apps-dns.md, "Keys".
+// The keys below /_orlop/dns: docs/protocols/apps-ingress.md, "Keys".
 
 import { type Account, readAccount } from '#lib/dns/account.ts'
 import { isAddress } from '#lib/dns/addresses.ts'

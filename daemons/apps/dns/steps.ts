@@ -1,4 +1,4 @@
-// The changes that one name needs: docs/protocols/apps-dns.md, "Changes".
+// The changes that one name needs: docs/protocols/apps-ingress.md, "DNS".
 
 import type { DnsRecord } from '#lib/dns/provider.ts'
 import { TTL_SECONDS } from '#lib/dns/zones.ts'

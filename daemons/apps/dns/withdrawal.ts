@@ -1,4 +1,4 @@
-// A drained machine serves until clients have forgotten it: docs/protocols/apps-dns.md, "Drains".
+// A drained machine serves until clients have forgotten it: docs/dns.md, "What happens".
 
 import type { State } from './records.ts'
 

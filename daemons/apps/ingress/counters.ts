@@ -1,4 +1,4 @@
-// The last hour of one proxy, from the counters of its backends: docs/protocols/apps-ingress.md, "Traffic".
+// The last hour of one proxy, from the counters of its backends: docs/apps-ingress.md, "Requests and errors".
 
 import { sumOf } from '#lib/apps/traffic/routes.ts'
 import { type Counts, MINUTES_KEPT, type SiteTraffic } from '#lib/apps/traffic/shapes.ts'

@@ -1,4 +1,4 @@
-// The keys below /_orlop/jobs: docs/protocols/apps-jobs.md, "The record".
+// The keys below /_orlop/jobs: docs/protocols/apps-rollout.md, "Timed jobs".
 
 import { decodeRecord, encodeRecord, type JobRecord, NO_RECORD } from '#lib/apps/jobs/record.ts'
 import { UserError } from '#lib/errors.ts'

@@ -1,4 +1,4 @@
-// This machine's part in its planned restart: docs/protocols/apps-restart.md.
+// This machine's part in its planned restart: docs/protocols/apps-rollout.md, "Planned restarts".
 
 import { type Absence, encodeAbsence, runningAtHome, stillAway } from '#lib/apps/drain/holds.ts'
 import { DrainWatch } from '#lib/apps/drain/plan.ts'

@@ -12,8 +12,8 @@ import { insteadOf } from './strangers.ts'
 const CONTROL = /[\0-\x08\x0a-\x1f\x7f]/
 
 /**
- * `checkDocument` finds unknown keys, wrong types and impossible values by the schema (docs/protocols/provisioning.md,
- * "Findings").
+ * `checkDocument` finds unknown keys, wrong types and impossible values by the schema (docs/cloud-config.md,
+ * "When something is wrong").
  */
 export function checkDocument(value: Value): Finding[] {
   const checker = new Checker()

@@ -18,7 +18,7 @@ const ROUND_TRIPS = Array.from({ length: 16 }, (_, at) => 0.0001 * 2 ** at)
 const MS = 1000
 
 /**
- * `memberMetrics` counts what a member does, by the original's names (docs/protocols/etcd.md, "Health and statistics").
+ * `memberMetrics` counts what a member does, by the original's names.
  */
 export function memberMetrics(service: MemberService, version: string, facts: () => ProcessFacts): Metrics {
   const metrics = new Metrics()

@@ -14,7 +14,7 @@ export const STATES = {
   candidate: 'StateCandidate',
 } as const
 
-/** `statistics` answers `/v2/stats/self`, `leader` and `store` (docs/protocols/etcd.md, "Health and statistics"). */
+/** `statistics` answers `/v2/stats/self`, `leader` and `store`. */
 export function statistics({ service, now }: ApiContext, method: string, path: string): Reply {
   const kind = path.slice(STATISTICS.length + 1)
   if (kind !== 'self' && kind !== 'leader' && kind !== 'store') return notFound()

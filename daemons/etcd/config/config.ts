@@ -33,7 +33,7 @@ export interface TlsVersions {
 }
 
 /**
- * `Config` holds the settings of a server (docs/protocols/etcd.md, "Settings"). URLs are as given; durations are in
+ * `Config` holds the settings of a server (docs/etcd.md, "Settings"). URLs are as given; durations are in
  * milliseconds.
  */
 export interface Config {

@@ -39,7 +39,7 @@ const NAMED_CERTIFICATE = textError(
   'CommonName of client sending a request against gateway will be ignored and not used as expected',
 )
 
-/** `Gateway` serves the methods of the v3 API as JSON over HTTP/1.1 (docs/protocols/etcd-v3-gateway.md). */
+/** `Gateway` serves the methods of the v3 API as JSON over HTTP/1.1 (docs/protocols/etcd-v3.md, "The JSON gateway"). */
 export class Gateway {
   readonly #options: GatewayOptions
 

@@ -71,7 +71,7 @@ interface Parameters {
 }
 
 /**
- * `readRequest` finds out what a request to /v2/keys wants (docs/protocols/etcd.md, "Parameters" and "Operations").
+ * `readRequest` finds out what a request to /v2/keys wants (docs/protocols/etcd.md, "Operations").
  *
  * @param key the path after /v2/keys, percent-decoded (`decodePath`)
  * @param query the raw query without `?`, one character for each byte

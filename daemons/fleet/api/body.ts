@@ -80,7 +80,7 @@ export function readRestart(body: Buffer): RestartBody {
 }
 
 /**
- * `readChanges` reads the body of `PATCH /machines` (docs/protocols/fleet.md, "Metadata"). The original takes
+ * `readChanges` reads the body of `PATCH /machines`. The original takes
  * `"value":{"value":"x"}` and documents `"value":"x"`, so both are right here.
  */
 export function readChanges(body: Buffer): MetadataChange[] {

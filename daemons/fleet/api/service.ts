@@ -163,7 +163,7 @@ async function getBulk(request: ApiRequest, backend: Backend): Promise<LookBody>
 
 /**
  * `changeOf` says whether a unit is new, or has another text, or only another desired state. It checks in the order of
- * the original (docs/protocols/fleet.md, "Writing a unit"), which does not check the desired state.
+ * the original, which does not check the desired state.
  */
 async function changeOf(
   { name, options, desiredState }: UnitRequest,

@@ -1,4 +1,4 @@
-// The report of each appd about its containers: docs/protocols/apps-rollout.md, "Reports".
+// The report of each appd about its containers: docs/protocols/apps-rollout.md, "Keys".
 
 const FORMAT = 1
 

@@ -1,4 +1,4 @@
-// The interface of a DNS provider. docs/protocols/apps-dns.md, "Providers", lists the assumptions about each.
+// The interface of a DNS provider. docs/protocols/apps-ingress.md, "Providers", lists the assumptions about each.
 
 /** Names are whole, in lower case and punycode, and have no dot at the end. A wildcard is `*.example.com`. */
 export interface Zone {

@@ -1,4 +1,4 @@
-// The apps of a machine that restarts: docs/protocols/apps-restart.md.
+// The apps of a machine that restarts: docs/protocols/apps-rollout.md, "Planned restarts".
 
 import type { ServingBody } from '#lib/apps/drain/shapes.ts'
 import { describeFailure } from '#lib/errors.ts'

@@ -38,7 +38,7 @@ export interface WebOptions {
 type Failures = Map<WebMirror, UpdateError>
 
 /**
- * `WebSource` reads releases from the configured mirrors, as docs/mirrors.md, "Several mirrors" describes. All requests
+ * `WebSource` reads releases from the configured mirrors, as docs/releases.md, "Several mirrors" describes. All requests
  * share one proxy, login and rate limit.
  */
 export class WebSource implements Source {

@@ -1,4 +1,4 @@
-// DNS-01, by which a CA certifies a wildcard: docs/protocols/apps-dns.md, "Wildcard certificates".
+// DNS-01, by which a CA certifies a wildcard: docs/protocols/apps-ingress.md, "Certificates".
 
 import { hash } from 'node:crypto'
 import { flagValue } from '#lib/apps/ingress/spelling.ts'

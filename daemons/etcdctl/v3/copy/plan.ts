@@ -1,7 +1,7 @@
 import { encodeForm } from '#lib/etcd/url.ts'
 import { type Api, type Entry, isDirectory, isUtf8, keyOf, type Name, requestBytes, shown } from './entry.ts'
 
-/** A `Plan` says which keys a copy takes. docs/etcdctl.md, "Copying keys", has the rules. */
+/** A `Plan` says which keys a copy takes. `etcdctl help copy` and docs/etcdctl.md, "Copying keys", have the rules. */
 export interface Plan {
   from: Api
   to: Api

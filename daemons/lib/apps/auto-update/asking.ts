@@ -1,4 +1,4 @@
-// When a registry is asked for a tag, and what is kept of its answer: docs/protocols/apps-auto-update.md, "Asking".
+// When a registry is asked for a tag, and what is kept of its answer: docs/protocols/apps.md, "Updates of images".
 
 import { registryOf } from '../images/reference.ts'
 import { shortHash } from '../rollout/tried.ts'

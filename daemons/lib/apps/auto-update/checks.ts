@@ -1,5 +1,5 @@
 /*
- * The value of /_orlop/images: docs/protocols/apps-auto-update.md, "The key". Times are in milliseconds since 1970, and
+ * The value of /_orlop/images: docs/protocols/apps.md, "Updates of images". Times are in milliseconds since 1970, and
  * digests are cut by `shortHash`.
  */
 

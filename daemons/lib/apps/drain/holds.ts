@@ -1,4 +1,4 @@
-// Requests wait while an app's home restarts: docs/protocols/apps-restart.md, "Holds".
+// Requests wait while an app's home restarts: docs/protocols/apps-rollout.md, "Planned restarts".
 
 import { isRestarting } from '../../fleet/drain.ts'
 import type { Destination, Wants } from '../ingress/wants.ts'

@@ -1,5 +1,5 @@
 /*
- * The routes of appd for drains and planned restarts (docs/protocols/apps-restart.md).
+ * The routes of appd for drains and planned restarts (docs/protocols/apps-rollout.md, "Planned restarts").
  *
  *   GET    /v1/machines/ID/drain   DrainBody; it changes nothing
  *   POST   /v1/machines/ID/drain   lines to DrainBody, when the instances have left a drained machine

@@ -1,4 +1,4 @@
-// The work that a restart would cut off: docs/protocols/apps-restart.md, "Work that a restart waits for".
+// The work that a restart would cut off: docs/protocols/apps-rollout.md, "Planned restarts".
 
 import { instanceOf } from '../names.ts'
 import { machineOf } from '../rollout/relocate.ts'

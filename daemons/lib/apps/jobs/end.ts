@@ -1,4 +1,4 @@
-// These rules decide the end of a run: docs/protocols/apps-jobs.md, "The end of a run".
+// These rules decide the end of a run.
 
 import { isFailingOver } from '../failover/lease.ts'
 import type { Head } from '../head.ts'

@@ -1,4 +1,4 @@
-// The leader's decision for one job: docs/protocols/apps-jobs.md.
+// The leader's decision for one job: docs/protocols/apps-rollout.md, "Timed jobs".
 
 import { isRestarting } from '../../fleet/drain.ts'
 import { isFailingOver } from '../failover/lease.ts'

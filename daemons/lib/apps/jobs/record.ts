@@ -1,4 +1,4 @@
-// The state of one job in etcd: docs/protocols/apps-jobs.md, "The record".
+// The state of one job in etcd: docs/protocols/apps-rollout.md, "Timed jobs".
 
 import { isObject } from '../../object.ts'
 import type { Home } from '../head.ts'

@@ -1,5 +1,5 @@
 /*
- * The routes of appd for jobs (docs/protocols/apps-jobs.md).
+ * The routes of appd for jobs (docs/protocols/apps-rollout.md, "Timed jobs").
  *
  *   POST /v1/apps/APP/jobs/JOB/run     AskedBody
  *   POST /v1/apps/APP/jobs/JOB/stop    {}; with `?with=app` the next deploy starts it again

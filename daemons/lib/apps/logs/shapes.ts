@@ -1,5 +1,5 @@
 /*
- * The routes of appd for `fleetctl logs` (docs/apps-logs.md, "The routes").
+ * The routes of appd for `fleetctl logs` (docs/protocols/apps.md, "Logs").
  *
  *   GET /v1/logs                  LogMachinesBody
  *   GET /v1/machines/ID/logs/APP  LogQuery as parameters; lines to {}, and each `progress` is a LogRecord in JSON

@@ -1,4 +1,4 @@
-// Replacing unhealthy instances: docs/protocols/apps-rollout.md, "Health".
+// Replacing unhealthy instances: docs/apps.md, "Health".
 
 import { mountsOf } from '../mounted.ts'
 import { unitName } from '../names.ts'

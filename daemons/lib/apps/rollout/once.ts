@@ -1,4 +1,4 @@
-// Services that run once: docs/protocols/apps-rollout.md, "One-off services".
+// Services that run once: docs/apps.md, "Work that runs once".
 
 import type { Revision, Service } from '../revision.ts'
 import { type FleetView, hasEnded, namesOf, reportsOf } from './view.ts'

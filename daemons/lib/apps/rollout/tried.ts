@@ -1,4 +1,4 @@
-// The head's memory of the images that an app has had: docs/protocols/apps-auto-update.md, "What is not tried again".
+// The head's memory of the images that an app has had: docs/protocols/apps.md, "Updates of images".
 
 import type { Head } from '../head.ts'
 import { normalName, parseReference } from '../images/reference.ts'

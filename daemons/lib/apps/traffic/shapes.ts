@@ -1,5 +1,5 @@
 /*
- * The routes of appd about the requests that the proxies have answered: docs/protocols/apps-ingress.md, "Traffic".
+ * The routes of appd about the requests that the proxies have answered: docs/apps-ingress.md, "Requests and errors".
  *
  *   GET /v1/traffic        TrafficBody; it asks all machines
  *   GET /v1/site/traffic   SiteTraffic, of this machine's proxy
