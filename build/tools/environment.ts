@@ -1,3 +1,6 @@
+// The tools run with their own loader and libraries. They still read the host's /etc/ld.so.preload, /etc/selinux/config,
+// locale.alias and mtools.conf, which cannot be turned off.
+
 import { libraryFolder, OWN_ARCH } from '#lib/architecture.ts'
 
 /** The library that answers a program's questions about users from files of our choice. */

@@ -134,7 +134,8 @@ need_var() {
 }
 
 # A disk that starts in a virtual machine with another UUID is a clone. On real hardware a new UUID is a new mainboard,
-# and EC2 on Xen changes it at each start.
+# and EC2 on Xen changes it at each start. A cloud's instance ID is not used, because Proxmox changes it with the
+# cloud-init settings.
 notice_clone() {
   [ -e /sys/class/dmi/id/product_uuid ] && read -r uuid < /sys/class/dmi/id/product_uuid || return 0
   stored=

@@ -1,4 +1,6 @@
 // How long Debian's fixes of 2026 wait for the last machine. `node test/refresh/waits.ts` prints the table.
+// In windows that are long enough, the last machine runs each fix within 1.2 days of the start of its upload day, or 7.2
+// with a weekly window.
 
 import { targetOf } from '../../build/cluster/nightly/decide.ts'
 import { startOf } from '../../build/cluster/order.ts'

@@ -88,6 +88,7 @@ function seedGenerator(): void {
 
 /** `generate` runs the Node that is packed. */
 function generate(node: string, args: readonly string[], cwd?: string): Promise<unknown> {
+  // A cross build runs the target's Node under qemu-user, because only that Node can make its code cache.
   const [file, ...words] = [...order.emulator, node, GENERATOR_FLAG, ...args]
   return execute(file!, words, { cwd })
 }

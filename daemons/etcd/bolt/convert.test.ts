@@ -21,6 +21,7 @@ import { convert } from './convert.ts'
 import { BoltFile } from './file.ts'
 import { statusOf } from './status.ts'
 
+/** `BOLT_ROUNDS=50000` extends the fuzzing. */
 const ROUNDS = Number(process.env.BOLT_ROUNDS ?? 600)
 const ALL: RangeRequest = {
   type: 'range',

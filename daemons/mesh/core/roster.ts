@@ -90,6 +90,8 @@ export function decodeMember(value: unknown, path: string): Member {
     name: check(fields.name, `${path}.name`, isHostName, 'a host name'),
     machine: textOf(fields.machine, `${path}.machine`, MACHINE_ID, 'a machine ID'),
     endpoint,
+    // Only a block's syntax is checked: flannel's range is in etcd, and an odd block must not stop a removal from
+    // spreading.
     block:
       block === null ? null : check(block, `${path}.block`, isBlock, 'a network from /8 to /30, or null'),
     guest: flagOf(fields.guest, `${path}.guest`),

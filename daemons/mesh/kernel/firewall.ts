@@ -148,6 +148,9 @@ export const NAMES_CHAINS: Table['chains'] = {
  * `guardTable` returns the sets and chains that keep strangers from the guarded ports. While the guard is open, it only
  * notes them.
  *
+ * The tunnels' port is tracked like any other. A member that is a NAT gateway needs that, to tell its own tunnel to a
+ * machine from that of a member behind it.
+ *
  * @param nat the own addresses that no card has, and the one that they stand for; by default they stay
  */
 export function guardTable(

@@ -80,7 +80,10 @@ export async function makeMountPoint(path: string, target: Target): Promise<void
   )
 }
 
-/** `mount` runs mount(8), with the path last. */
+/**
+ * `mount` runs mount(8), with the path last. A systemd job is not used, because it could wait for
+ * coreos-cloudinit.service itself.
+ */
 export async function mount(words: readonly string[], path: string, target: Target): Promise<void> {
   const ran = await target.run('mount', [...words, locate(target, path)])
   // The last line only refers to dmesg.

@@ -1,4 +1,14 @@
 // Cloudflare's zones and dns_records, for an account on the free plan.
+//
+// Sources, below https://developers.cloudflare.com/: fundamentals/api/reference/limits/ (the rate limit),
+// dns/proxy-status/, dns/manage-dns-records/ (quota, TTL, wildcards, conflicts),
+// dns/zone-setups/reference/domain-status/. The shapes are those of github.com/cloudflare/cloudflare-typescript v4.2.0.
+// The reference lacks the rest, which is from reports on GitHub: 6003 (jeessy2/ddns-go/issues/916), 81058
+// (jeessy2/ddns-go/issues/1378), 81057 and the zone that is appended to a foreign name (NewFuture/DDNS/issues/21),
+// 81044 (zanjie1999/cloudflare-api-v4-ddns/issues/5), zones in Unicode (cloudflare/cloudflare-go/issues/347), page
+// sizes (kubernetes-sigs/external-dns/pull/3364, hyecheol123/Cloudflare-Public-Dynamic-IP-Update/pull/11). 9109, 10000
+// and 9003 are from other projects' logs. That "automatic" is 300 s also for a record that is not proxied is an
+// assumption.
 
 import { createHash } from 'node:crypto'
 import { isIPv4 } from 'node:net'

@@ -1,4 +1,9 @@
 // The zones, rrsets and actions of Hetzner's Cloud API. Where its reference is silent, the mock refuses.
+//
+// Sources: https://docs.hetzner.cloud/reference/cloud. From GitHub: an action's 20 s (qdm12/ddns-updater), that the API
+// shows a change before its action ends (the recorded exchanges of dns-lexicon/dns-lexicon), `not_found` for a set that
+// is gone (hetzner/cert-manager-webhook-hetzner), relative targets (hetzner/external-dns-hetzner-webhook), and
+// `token_readonly` (Hetzner's Go library). The quoting of TXT values is from Pulumi's page on hcloud's ZoneRrset.
 
 import { isIPv4 } from 'node:net'
 import { fieldsOf, isObject } from '#lib/object.ts'
