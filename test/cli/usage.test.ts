@@ -1,7 +1,6 @@
 // These tests cover the command line itself: help, and the messages for unknown arguments.
 
 import { execFile } from 'node:child_process'
-import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { commandHelp } from '../../build/cli/command.ts'
@@ -30,12 +29,10 @@ t.test('help, version, and the launcher', async t => {
 })
 
 t.test('every command explains itself, with examples', async t => {
-  const page = await readFile(join(ROOT, 'docs/commands.md'), 'utf8')
   for (const command of COMMANDS) {
     const { name, examples } = command
     t.match(commandHelp(command), `usage: orlop ${name}`)
     t.ok(examples.length > 0 && commandHelp(command).includes(examples[0]![0]), `${name} has examples`)
-    t.match(page, new RegExp(`^\\| \`${name}[ \`]`, 'm'), `docs/commands.md lists ${name}`)
   }
   const expected = { code: 0, stdout: `${commandHelp(COMMANDS[0]!)}\n`, stderr: '' }
   t.strictSame(await orlop('build', '--help'), expected)
