@@ -5,7 +5,7 @@ import { LIMITS, Patch2, packWith } from './patch2.ts'
 const OLD = Buffer.concat([Buffer.from('--abcdef'), packWith(3, Buffer.from('ghijkl'))])
 const FRAME_BYTES = OLD.length - 8
 
-/** The example of docs/protocols/update.md, "Format 2". Each number below 128 is one byte. */
+/** Its delta is the example of docs/protocols/update.md, "Deltas". Each number below 128 is one byte. */
 const VALID = {
   old: [2, 6, 0, 0, FRAME_BYTES, 6],
   table: [1, 8, 0],
