@@ -32,12 +32,12 @@ fleetctl backups shop --failover 5m   # on three machines; it loses the last wri
       text('kit', 'FILE', 'write the password and the off-site place to FILE, for fleetctl recover FILE'),
       text('ssh-key', 'FILE', 'for sftp: a private key without a passphrase'),
       text('known-hosts', 'FILE', "for sftp: the server's host key"),
-      text('every', 'TIME', 'the interval, from 5m, or off; default: 15m'),
+      text('every', 'TIME', 'the interval, 5m to 168h, or off; default: 15m'),
       text('offsite-every', 'TIME', 'the interval of the copies off-site; default: every backup is copied'),
       text(
         'failover',
         'TIME',
-        'restore the app by itself when its home has been gone this long, from 3m, or off',
+        'restore the app by itself when its home has been gone this long, 3m to 24h, or off',
       ),
       text('follow', 'on|off', "send PostgreSQL's log to the backup machine; default: on with --failover"),
       text(
@@ -47,7 +47,11 @@ fleetctl backups shop --failover 5m   # on three machines; it loses the last wri
       ),
       text('on', 'MACHINE', 'the backup machine; default: the other one with the most room'),
       list(['skip'], 'DATA', 'a volume or path of APP that is left out'),
-      text('pause', 'TIME', 'how long a backup may pause an app that gets no snapshot; default: 10s'),
+      text(
+        'pause',
+        'TIME',
+        'how long a backup may pause an app that gets no snapshot, 1s to 10m; default: 10s',
+      ),
       flag('delete', 'delete all backups of APP, also off-site'),
       flag('delete-damaged', 'delete the copies that are listed as damaged, of APP or of all'),
       ...CONSENT_FLAGS,
