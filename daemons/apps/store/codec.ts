@@ -6,7 +6,7 @@ import type { Head, Phase } from '#lib/apps/head.ts'
 import { whyNoPage } from '#lib/apps/ingress/maintenance.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { UserError } from '#lib/errors.ts'
-import { isObject } from '#lib/object.ts'
+import { isObject, jsonIn } from '#lib/object.ts'
 
 const FORMAT = 1
 /** A head has this format during a restore or a move. An older leader would start the services on empty data. */
@@ -121,11 +121,9 @@ function hashOf(text: string): string {
 }
 
 function parse(text: string, what: string): object {
-  try {
-    return { ...JSON.parse(text) }
-  } catch {
-    throw damaged(what)
-  }
+  const value = jsonIn(text)
+  if (!isObject(value)) throw damaged(what)
+  return value
 }
 
 function checkFormat(format: unknown, what: string): void {

@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import { type Line, WAIT_MS_MAX } from '#lib/apps/shapes.ts'
 import { thisMachine } from '#lib/host/machine-id.ts'
+import { jsonIn } from '#lib/object.ts'
 import { failureOf, Refusal } from '../refusal.ts'
 
 /** A project has up to 2 MiB of files in base64, and the JSON of 100 services. */
@@ -47,11 +48,9 @@ export class Exchange {
       if (length > BODY_BYTES_MAX) throw new Refusal(413, `the body is longer than ${BODY_BYTES_MAX} bytes`)
       pieces.push(piece)
     }
-    try {
-      return JSON.parse(Buffer.concat(pieces).toString())
-    } catch {
-      throw new Refusal(400, 'the body is invalid JSON')
-    }
+    const body = jsonIn(Buffer.concat(pieces).toString())
+    if (body === undefined) throw new Refusal(400, 'the body is invalid JSON')
+    return body
   }
 
   send(body: unknown, status = 200): void {

@@ -1,6 +1,7 @@
 // What restic 0.18 prints, as far as we read it.
 
 import { UserError } from '#lib/errors.ts'
+import { isObject, jsonIn } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 
 /** restic's exit statuses, two of ours for a run that we end, and one for a snapshot that is not there. */
@@ -106,11 +107,8 @@ export class Complaints {
 
 /** `jsonOf` reads a line of `--json`. restic prints some plain lines in between. */
 export function jsonOf(line: string): Record<string, unknown> | undefined {
-  try {
-    return line.startsWith('{') ? JSON.parse(line) : undefined
-  } catch {
-    return undefined
-  }
+  const value = line.startsWith('{') ? jsonIn(line) : undefined
+  return isObject(value) ? value : undefined
 }
 
 /** `literal` turns a name into a pattern of restic that matches nothing else. */

@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises'
 import { type AppBody, type Line, WAIT_MS_MAX } from '#lib/apps/shapes.ts'
 import { errorCode } from '#lib/errors.ts'
 import { LineSplitter } from '#lib/http/lines.ts'
+import { jsonIn } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 import type { Context } from '../../command.ts'
 import { findPlace, type Place } from '../../host/connect.ts'
@@ -161,9 +162,7 @@ export function appPath(name: string): string {
 }
 
 function parse<T>(json: string): T {
-  try {
-    return JSON.parse(json)
-  } catch {
-    throw new AppdError('the answer of appd is cut off, or not JSON', 0)
-  }
+  const value = jsonIn(json)
+  if (value === undefined) throw new AppdError('the answer of appd is cut off, or not JSON', 0)
+  return value as T
 }

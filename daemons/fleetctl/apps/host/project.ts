@@ -7,6 +7,7 @@ import { Report } from '#lib/apps/translate/report.ts'
 import { UserError } from '#lib/errors.ts'
 import { isThere } from '#lib/host/files.ts'
 import { tryTool } from '#lib/host/run.ts'
+import { jsonIn } from '#lib/object.ts'
 import { printable } from '#lib/printable.ts'
 import { mayShortenPassword, nestedRoutesLine, unsetBesidePasswords } from '../route-mistakes.ts'
 import { lookAt } from './project-sources.ts'
@@ -165,12 +166,10 @@ async function findCompose(cwd: string, env: NodeJS.ProcessEnv): Promise<Compose
 }
 
 function parse(output: string): unknown {
-  try {
-    return JSON.parse(output)
-  } catch {
-    // The parser's message would quote the output, which has secrets.
-    throw new UserError('Compose printed no JSON', INSTALL)
-  }
+  // The parser's message would quote the output, which has secrets.
+  const value = jsonIn(output)
+  if (value === undefined) throw new UserError('Compose printed no JSON', INSTALL)
+  return value
 }
 
 /** Without a terminal, Compose writes a warning as `time="…" level=warning msg="…"`, and may repeat it. */

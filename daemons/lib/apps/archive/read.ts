@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { extract, type Header } from 'tar-stream'
 import { UserError } from '../../errors.ts'
+import { jsonIn } from '../../object.ts'
 import { printable } from '../../printable.ts'
 import { bytewise, fingerprint, type Item, itemOf, readable, type Trailer } from './item.ts'
 import {
@@ -46,7 +47,7 @@ export async function checkArchive(
     if (manifest === undefined) {
       manifest = await manifestIn(member)
       places = new KnownFolders(manifest.data)
-    } else if (member.header.name === TRAILER_NAME) trailer = (await jsonIn(member)) ?? {}
+    } else if (member.header.name === TRAILER_NAME) trailer = (await readJson(member)) ?? {}
     else {
       const item = itemOf(member.header)
       if (item === undefined) throw refusal(member.header.name, 'is not a file, folder or link')
@@ -147,19 +148,16 @@ export async function* membersOf(bytes: Bytes, advice = AGAIN): AsyncGenerator<M
 
 async function manifestIn(member: Member): Promise<Manifest> {
   if (member.header.name !== MANIFEST_NAME) throw notOurs()
-  return parseManifest(await jsonIn(member))
+  return parseManifest(await readJson(member))
 }
 
-async function jsonIn(member: Member): Promise<object | undefined> {
+async function readJson(member: Member): Promise<object | undefined> {
   if (member.header.size > JSON_BYTES_MAX) throw refusal(member.header.name, 'is too large')
   const chunks: Uint8Array[] = []
   for await (const chunk of member) chunks.push(chunk)
-  const text = Buffer.concat(chunks).toString()
-  try {
-    return JSON.parse(text)
-  } catch {
-    throw refusal(member.header.name, 'is not JSON')
-  }
+  const value = jsonIn(Buffer.concat(chunks).toString())
+  if (value === undefined) throw refusal(member.header.name, 'is not JSON')
+  return value as object
 }
 
 function notOurs(): UserError {
