@@ -213,7 +213,7 @@ export async function readRelease(
       throw new UpdateError(
         'bootInterface',
         `version ${release.version} needs a different boot loader than this disk has`,
-        'reinstall this machine; its STATE can stay',
+        'move its data away, and reinstall it, which erases its disk',
       )
     return release
   })

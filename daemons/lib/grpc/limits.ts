@@ -2,7 +2,7 @@ import { DEFAULT_HTTP2_LIMITS, type Http2Limits } from '../http2/limits.ts'
 
 const MIB = 1024 * 1024
 
-/** `GrpcLimits` bounds what clients may use. docs/protocols/grpc.md, "Limits", says what happens beyond each. */
+/** `GrpcLimits` bounds what clients may use (docs/protocols/grpc.md, "Limits"). */
 export interface GrpcLimits extends Http2Limits {
   /** The size of a client's message, both as it arrives and inflated. */
   messageBytesMax: number

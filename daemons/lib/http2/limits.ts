@@ -1,4 +1,4 @@
-/** `Http2Limits` bounds what a connection may use. docs/protocols/grpc.md, "Limits", says what happens beyond each. */
+/** `Http2Limits` bounds what a connection may use (docs/protocols/grpc.md, "Limits"). */
 export interface Http2Limits {
   /** The announced number of concurrent streams; 0 announces none. */
   streamsMax: number

@@ -80,7 +80,7 @@ async function checkRoom(target: FileHandle, slot: SlotName, { root, version }: 
     throw new UpdateError(
       'tooSmall',
       `version ${version} needs ${needed} bytes, and slot ${slot} has ${room}`,
-      'reinstall this machine; its STATE can stay',
+      'move its data away, and reinstall it, which erases its disk',
     )
 }
 
