@@ -75,12 +75,16 @@ async function restartsOf(servers: readonly Server[]): Promise<number> {
 }
 
 /** `rentServer` turns a server on that has a disk for building, and does not wait for its boot. */
-export function rentServer(site: Site, { user }: Operator, memoryMib: number): Promise<Server> {
-  return site.rent({ key: user.publicKey, memoryMib, cpus: memoryMib > 1024 ? 2 : 1, diskGib: 16 })
+export function rentServer(site: Site, { user }: Operator, memoryMib: number, cpus = 1): Promise<Server> {
+  return site.rent({ key: user.publicKey, memoryMib, cpus, diskGib: 16 })
 }
 
-/** `rentServers` returns when the servers run Debian. `memoryMib` has a number for each. */
-export async function rentServers(t: Test, memoryMib: number[]) {
+/**
+ * `rentServers` returns when the servers run Debian. `memoryMib` has a number for each.
+ *
+ * @param cpus of each server that can build. A second one shortens a build, but makes all else dearer to emulate.
+ */
+export async function rentServers(t: Test, memoryMib: number[], cpus = 2) {
   const site = await openSite(t)
   const debian = await MovingDebian.start(t)
   const ntfy = await Ntfy.start()
@@ -95,7 +99,7 @@ export async function rentServers(t: Test, memoryMib: number[]) {
     'cluster/image/keys/mirror.asc': debian.key.armored,
   })
   const servers: Server[] = []
-  for (const mib of memoryMib) servers.push(await rentServer(site, ann, mib))
+  for (const mib of memoryMib) servers.push(await rentServer(site, ann, mib, mib > 1024 ? cpus : 1))
   for (const server of servers) await server.untilLogin()
   return { site, debian, ntfy, schedule, ann, servers }
 }

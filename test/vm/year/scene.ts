@@ -21,7 +21,7 @@ export type Year = Awaited<ReturnType<typeof openYear>>
 
 /** `openYear` returns when three servers run Debian. */
 export async function openYear(t: Test) {
-  const { site, debian, ntfy, schedule, ann: owner, servers } = await rentServers(t, SIZES_MIB)
+  const { site, debian, ntfy, schedule, ann: owner, servers } = await rentServers(t, SIZES_MIB, 1)
   const registry = await Registry.start(t, join(owner.user.home, 'registry'))
   const storage = await Seaweed.start(programs!, join(owner.user.home, 'storage'))
   t.teardown(() => storage.server.stop())
