@@ -141,7 +141,7 @@ class Chooser implements Clusters {
       throw new UserError('no machine of a cluster runs', servers ? `${start}, or ${servers}` : start)
     const tunnel = process.env.FLEETCTL_TUNNEL ? '; only the program fleetctl reads FLEETCTL_TUNNEL' : ''
     throw new UserError(
-      'there is no cluster/ here or above, and no virtual machine runs',
+      'there is no cluster/ here or above in a git repository, and no virtual machine runs',
       `name the cluster's folder with --cluster DIR, or start machines with \`npm start\`${tunnel}`,
     )
   }

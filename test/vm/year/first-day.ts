@@ -52,6 +52,7 @@ export const firstDay = (scene: Test, year: Year): Record<string, (t: Test) => P
   async 'one command makes a cluster that runs reader behind its firewall'(t) {
     const { owner, servers, authority } = year
     await writeProjects(owner)
+    await enter(year, 'git init -q')
     await lendDocker(scene, owner, `core@${servers[2]!.address}`)
     // An emulated builder would compress each release for twenty minutes, and the site has no way to Let's Encrypt.
     const more = `--quick -- --home ${HOME} --acme ${authority.url}`

@@ -8,6 +8,7 @@ import { BUILDER_MIB, rentServers } from '../builder/scene.ts'
 import type { Server } from '../servers/lib/server.ts'
 import type { AppName } from './apps.ts'
 import { Registry } from './registry.ts'
+import { behindTls } from './tls.ts'
 
 /** One machine has room for both apps and their restore tests. */
 export const SERVER_MIB = 2048
@@ -46,7 +47,10 @@ export async function openYear(t: Test) {
   Object.assign(owner.env, await storage.protect(BUCKET), {
     RESTIC_CACERT: storage.desk.variables.RESTIC_CACERT,
     CLOUDFLARE_API_TOKEN: provider.token,
-    CLOUDFLARE_BASE_URL: provider.api.replace(api.origin, await outside(Number(api.port))),
+    CLOUDFLARE_BASE_URL: provider.api.replace(
+      api.origin,
+      await outside(await behindTls(t, Number(api.port)), 'https'),
+    ),
   })
   return {
     ...{ site, debian, ntfy, schedule, registry, provider, authority, owner, firstFiles, living },
