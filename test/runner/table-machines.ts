@@ -20,6 +20,14 @@ const RESTARTS = [...APPS, ...SLOTS, 'daemons/locksmith']
 /** `ON_MACHINES` is the end of the table: the long tests in `test/vm` that boot machines. */
 export const ON_MACHINES: readonly Listed[] = [
   {
+    path: 'test/vm/year/',
+    needs: 'machines',
+    tier: 'long',
+    seconds: 6000,
+    image: 'quick',
+    of: [...FIXES, ...APPS],
+  },
+  {
     path: 'test/vm/builder/refresh.test.ts',
     needs: 'machine',
     tier: 'long',

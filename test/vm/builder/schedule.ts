@@ -10,8 +10,10 @@ import { LOOPBACK } from '../servers/lib/uplink.ts'
 export class Schedule {
   #isNightDue = false
   #holdsChecks = false
+  #night: PromiseWithResolvers<void> | undefined
   readonly #server = createServer(({ url }, response) => {
     const isDue = url === '/night' ? this.#isNightDue : !this.#holdsChecks
+    if (url === '/night' && !isDue) this.#night?.resolve()
     if (url === '/night') this.#isNightDue = false
     response.writeHead(isDue ? 204 : 503).end()
   })
@@ -30,6 +32,13 @@ export class Schedule {
   /** Lets the builder run once. */
   allowNight(): void {
     this.#isNightDue = true
+  }
+
+  /** Lets the builder run once, and returns when its timer asks again, which it does after the run. */
+  runNight(): Promise<void> {
+    this.allowNight()
+    this.#night = Promise.withResolvers()
+    return this.#night.promise
   }
 
   /** No machine checks for updates until `event` has happened. */

@@ -8,7 +8,7 @@ import { ROOT } from '../lib/image.ts'
 import type { Operator } from '../servers/lib/operator.ts'
 
 const TOKEN = 'only-for-the-test'
-const JOB_MINUTES = 5
+const JOB_MINUTES = 10
 export const JOB_EACH_MS = JOB_MINUTES * 60_000
 export const FORM = { 'content-type': 'application/x-www-form-urlencoded' }
 
@@ -83,7 +83,7 @@ export const APPS: Record<AppName, App> = {
   reader: {
     host: 'reader.example.com',
     page: '/healthcheck',
-    eachMs: 5_000,
+    eachMs: 10_000,
     request: title => ({
       ...{ method: 'POST', path: '/v1/categories' },
       headers: { 'x-auth-token': TOKEN },
@@ -107,7 +107,7 @@ export const APPS: Record<AppName, App> = {
   www: {
     host: 'www.example.com',
     page: '/',
-    eachMs: 3_000,
+    eachMs: 5_000,
     request: () => ({ path: '/' }),
     acknowledged: 200,
   },

@@ -44,7 +44,9 @@ export async function securityFix(t: Test, year: Year): Promise<void> {
   const accounts = await underRequests(year, 'a security fix', async visitors => {
     debian.held.clear()
     await debian.publish()
-    schedule.allowNight()
+    await schedule.runNight()
+    console.log('# the night is over')
+    year.allowChecks()
     message = await told(year, /^All 3 machines run /)
     await untilServed(year)
     await untilAnswered(visitors)
@@ -73,7 +75,7 @@ export async function deployFromCi(t: Test, year: Year): Promise<void> {
     await untilAnswered(visitors)
   })
   nothingIsLost(t, accounts)
-  t.equal(await output(year, 'orlop exec -T reader app printenv COMMIT'), 'good\n')
+  t.equal(await output(year, 'orlop exec -T reader app sh -c "echo \\$COMMIT"'), 'good\n')
 }
 
 /** `badDeploy` follows `deployFromCi` with an image that does not start, and then with its correction. */

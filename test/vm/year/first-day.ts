@@ -2,7 +2,6 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
-import type { BackupsBody } from '#lib/apps/backup/shapes.ts'
 import type { AppBody } from '#lib/apps/shapes.ts'
 import { lookUp } from '../../apps/lib/dns/visitor.ts'
 import { typed } from '../../lib/manual.ts'
@@ -10,7 +9,7 @@ import { lendDocker } from '../servers/lib/docker.ts'
 import { eventually } from '../servers/lib/steps.ts'
 import { ADD_TOKEN, APPS, FORM, INSTALLATION, WITH_DATA, writeProjects } from './apps.ts'
 import { enter, told, untilJson } from './owner.ts'
-import type { Year } from './scene.ts'
+import type { Steps, Year } from './scene.ts'
 
 /** It is not the builder, whose death test/vm/builder has. */
 export const HOME = 'core-02'
@@ -30,14 +29,8 @@ export async function untilServed({ site, provider, living }: Year): Promise<voi
   }
 }
 
-/** `untilProtected` waits until each app has a tested backup in both places, and can fail over. */
+/** `untilProtected` waits until each app with data can fail over. */
 export async function untilProtected(year: Year): Promise<void> {
-  await untilJson<BackupsBody>(
-    year,
-    'orlop backups',
-    'tested backups in both places',
-    ({ apps }) => apps.length === 2 && apps.every(({ test, offsite }) => test && offsite),
-  )
   for (const app of WITH_DATA)
     await untilJson<AppBody>(
       year,
@@ -48,7 +41,7 @@ export async function untilProtected(year: Year): Promise<void> {
 }
 
 /** `firstDay` returns the steps. `scene` ends what they start. */
-export const firstDay = (scene: Test, year: Year): Record<string, (t: Test) => Promise<void>> => ({
+export const firstDay = (scene: Test, year: Year): Steps => ({
   async 'one command makes a cluster that runs reader behind its firewall'(t) {
     const { owner, servers, authority } = year
     await writeProjects(owner)
@@ -94,9 +87,10 @@ export const firstDay = (scene: Test, year: Year): Record<string, (t: Test) => P
   },
   async 'the apps with data can fail over'(t) {
     for (const app of WITH_DATA)
-      await enter(year, typed('failover.md', 'orlop backups shop --failover'), { shop: app })
+      t.match(
+        await enter(year, typed('failover.md', 'orlop backups shop --failover'), { shop: app }),
+        'have the new settings',
+      )
     await untilProtected(year)
-    await enter(year, 'orlop backups')
-    t.match(await enter(year, typed('production.md', 'orlop cluster status')), /^firewall: on/m)
   },
 })

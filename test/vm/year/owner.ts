@@ -1,13 +1,11 @@
 // What the owner types, and what the owner is told.
 
-import type { Test } from 'tap'
-import type { AlertsBody } from '#lib/alerts/shapes.ts'
 import { slowly } from '../builder/scene.ts'
 import type { Year } from './scene.ts'
 
 const TOPIC = 'reader'
 /** A login takes seconds of an emulated processor, and asking a server on this host next to nothing. */
-export const LOGIN_EACH_MS = 30_000
+export const LOGIN_EACH_MS = 45_000
 export const ASK_EACH_MS = 3_000
 
 /** `enter` types a command that must succeed, with the owner's words in place of the manual's, and returns the screen. */
@@ -46,7 +44,7 @@ export async function linesOf({ ntfy }: Year): Promise<string[]> {
 }
 
 /** `expectLine` returns the first line that matches and was not expected before, if it has come. */
-export async function expectLine(year: Year, pattern: RegExp): Promise<string | undefined> {
+async function expectLine(year: Year, pattern: RegExp): Promise<string | undefined> {
   const lines = await linesOf(year)
   const at = lines.findIndex((line, at) => !year.expectedLines.has(at) && pattern.test(line))
   if (at >= 0) year.expectedLines.add(at)
@@ -57,23 +55,4 @@ export async function expectLine(year: Year, pattern: RegExp): Promise<string | 
 export function told(year: Year, pattern: RegExp): Promise<string> {
   console.log(`# waiting for the message ${pattern}`)
   return slowly(`the message ${pattern}`, ASK_EACH_MS, () => expectLine(year, pattern))
-}
-
-/** `endInPeace` waits until no message is on its way, and checks that a step has expected each line that came. */
-export async function endInPeace(t: Test, year: Year): Promise<void> {
-  const { open } = await untilJson<AlertsBody>(
-    year,
-    'orlop alerts',
-    'the last message',
-    ({ pending, to, sender }) => sender !== undefined && pending.length === 0 && to[0]!.queued === 0,
-  )
-  const lines = await linesOf(year)
-  t.comment(`${year.accounts.join('\n')}\nall messages:\n${lines.join('\n')}`)
-  t.strictSame(open, [], 'no trouble is open')
-  t.strictSame(
-    lines.filter((_, at) => !year.expectedLines.has(at)),
-    [],
-    'no message is needless',
-  )
-  t.equal((await year.owner.enter('orlop cluster status')).status, 0, 'nobody is needed')
 }

@@ -18,11 +18,15 @@ const BUCKET = 'bucket'
 const programs = await findPrograms()
 export const skip = !programs && 'this host has no micromamba'
 
+export type Steps = Record<string, (t: Test) => Promise<void>>
 export type Year = Awaited<ReturnType<typeof openYear>>
 
 /** `openYear` returns when three servers run Debian. */
 export async function openYear(t: Test) {
   const { site, debian, ntfy, schedule, ann: owner, servers } = await rentServers(t, SIZES_MIB, 1)
+  // Each check for updates takes an emulated machine a quarter of a minute, so they wait until there is a release.
+  const release = Promise.withResolvers<void>()
+  void schedule.holdChecksUntil(release.promise)
   const registry = await Registry.start(t, join(owner.user.home, 'registry'))
   const storage = await Seaweed.start(programs!, join(owner.user.home, 'storage'))
   t.teardown(() => storage.server.stop())
@@ -54,6 +58,7 @@ export async function openYear(t: Test) {
   })
   return {
     ...{ site, debian, ntfy, schedule, registry, provider, authority, owner, firstFiles, living },
+    allowChecks: release.resolve,
     /** All servers that were rented, dead ones too. */
     servers,
     /** The owner's words for those of the manual's examples. */
