@@ -7,7 +7,7 @@ import { json, text } from 'node:stream/consumers'
 import t from 'tap'
 import { listen } from '#lib/http/host/listen.ts'
 import { open } from '../../daemons/apps/api/host/call.ts'
-import { machineRoutes } from '../../daemons/apps/api/host/machine.ts'
+import { askFacts, machineRoutes } from '../../daemons/apps/api/host/machine.ts'
 import { ApiServer } from '../../daemons/apps/api/host/server.ts'
 import { StatusError } from '../../daemons/fleetctl/dashboard/host/link.ts'
 import { runDashboard } from '../../daemons/fleetctl/dashboard/host/run.ts'
@@ -202,6 +202,16 @@ t.test("appd tells a machine's facts and the lock's holders, while another machi
   await t.rejects(ask('/v1/machines/a/journal/a%20b?lines=1'), { status: 400 })
   socket.destroy()
   t.match(await other, /^appd on core-02 does not answer/)
+})
+
+t.test("the alerts' question does not wait for systemd", async t => {
+  const window = t.captureFn(async () => ({ windowLeftMs: 5 }))
+  const server = new ApiServer(machineRoutes({ root: t.testdir(), machineId: 'a', window }), t.fail)
+  const peer = { name: 'core-01', socketPath: `\0brief-${process.pid}` }
+  await server.listen({ path: peer.socketPath })
+  t.teardown(() => server.close(0))
+  t.strictSame([(await askFacts(peer, { isBrief: true })).windowLeftMs, window.calls], [undefined, []])
+  t.equal((await askFacts(peer)).windowLeftMs, 5)
 })
 
 t.test('the command asks for a port on loopback only', async t => {

@@ -4,6 +4,7 @@
  *   GET /v1/machines                          MachinesBody; it asks no other machine
  *   GET /v1/health                            HealthBody; it asks meshd and each member of etcd
  *   GET /v1/machines/ID                       MachineFacts, from that machine's appd within FACTS_MS_MAX
+ *   GET /v1/machines/ID?brief                 the same, without the reboot window that only systemd knows
  *   GET /v1/machines/ID/journal/UNIT?lines=N  lines without end, for any unit; each `progress` is `MILLISECONDS TEXT`
  */
 

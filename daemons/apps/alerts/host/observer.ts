@@ -84,7 +84,8 @@ export class Observer {
   async #factsOf(id: string): Promise<NonNullable<ReturnType<Seen['facts']['get']>>> {
     const { machineId, sites } = this.#neighbours
     try {
-      return { facts: await (id === machineId ? readFacts(this.#around.root) : askFacts(sites.peer(id))) }
+      if (id === machineId) return { facts: await readFacts(this.#around.root) }
+      return { facts: await askFacts(sites.peer(id), { isBrief: true }) }
     } catch (error) {
       // An older release lacks the route.
       if (error instanceof Refusal && error.status === 404) return { facts: {} }

@@ -68,12 +68,12 @@ export function machineRoutes(parts: MachineParts): Route[] {
     {
       method: 'GET',
       path: '/v1/machines/*',
-      answer: async (exchange, id) =>
-        exchange.send(
-          isOwn(id!)
-            ? { ...(await readFacts(parts.root)), ...(await parts.window?.()), ...KNOWN }
-            : await askFacts(await peerOf(id!)),
-        ),
+      async answer(exchange, id) {
+        const isBrief = exchange.query.has('brief')
+        if (!isOwn(id!)) return exchange.send(await askFacts(await peerOf(id!), { isBrief }))
+        const window = isBrief ? {} : await parts.window?.()
+        return exchange.send({ ...(await readFacts(parts.root)), ...window, ...KNOWN })
+      },
     },
     {
       method: 'GET',
@@ -153,11 +153,17 @@ export async function factsOfMachines({
   return new Map(answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : [])))
 }
 
-/** `askFacts` asks another machine. @throws SiteAway, Refusal */
-export async function askFacts(peer: Peer): Promise<MachineFacts> {
+/**
+ * `askFacts` asks another machine. With `isBrief` that does not ask systemd for its reboot window, which on a busy
+ * machine takes half the time that the answer may take.
+ *
+ * @throws SiteAway, Refusal
+ */
+export async function askFacts(peer: Peer, { isBrief = false } = {}): Promise<MachineFacts> {
+  const path = `/v1/machines/${SELF}${isBrief ? '?brief' : ''}`
   const signal = AbortSignal.timeout(FACTS_MS_MAX)
   try {
-    return (await json(await open({ ...peer, signal }, 'GET', `/v1/machines/${SELF}`))) as MachineFacts
+    return (await json(await open({ ...peer, signal }, 'GET', path))) as MachineFacts
   } catch (error) {
     if (signal.aborted) throw away(peer.name, new Error(`it was silent for ${FACTS_MS_MAX / 1000} s`))
     throw error instanceof Refusal || error instanceof SiteAway ? error : away(peer.name, error)

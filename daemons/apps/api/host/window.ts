@@ -8,7 +8,7 @@ import { nextWindow, windowLeftMs } from '../../../locksmith/client.ts'
 import { readUpdateConf } from './machine.ts'
 
 const SYSTEMCTL_MS_MAX = 5_000
-/** The dashboard and the alerts ask for facts all the time, and each question to systemd starts a program. */
+/** The dashboard asks for facts all the time, and each question to systemd starts a program. */
 const KEPT_MS = 60_000
 
 type WindowFacts = Pick<MachineFacts, 'rebootWindow' | 'windowLeftMs'>
