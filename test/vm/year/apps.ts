@@ -36,7 +36,7 @@ const BLOG = `services:
     image: mariadb:11
     restart: always
     environment: {MARIADB_DATABASE: notes, MARIADB_USER: writer, MARIADB_PASSWORD: hush-hush}
-    healthcheck: {test: [CMD, healthcheck.sh], interval: 30s, timeout: 1m, start_period: 5m}
+    healthcheck: {test: [CMD, healthcheck.sh], interval: 2m, timeout: 1m, start_period: 5m}
     volumes: ["db:/var/lib/mysql"]
 volumes: {html: , db: }
 `
@@ -120,6 +120,9 @@ export async function writeProjects(owner: Operator): Promise<void> {
   await cp(join(ROOT, 'test/demo/reader'), owner.folder, { recursive: true })
   const reader = { name: 'reader', ...parse(await owner.read('compose.yaml')) }
   reader.services.tally = TIMED_JOB
+  // Each check takes an emulated machine seconds.
+  for (const name of ['app', 'db'])
+    Object.assign(reader.services[name].healthcheck, { interval: '2m', timeout: '1m' })
   reader.services.app.environment = { CREATE_ADMIN: 1, ADMIN_USERNAME: 'admin', ADMIN_PASSWORD: TOKEN }
   await owner.write({
     'compose.yaml': stringify(reader),
