@@ -111,8 +111,11 @@ export async function startSftp(folder: string, flags = ''): Promise<OffsiteServ
   const { file: loader, args } = programs.command('sshd', ['-D', '-e', '-f', file])
   // sshd wants to be called by a whole path.
   const words = [loader, ...args.map(word => (word === 'sshd' ? '/usr/sbin/sshd' : word))]
+  // As root, sshd wants a folder and an account that only a host with its package has.
+  const isRoot = userInfo().uid === 0
+  if (isRoot) words.unshift('unshare', '--map-user=nobody')
   return Object.assign(await new OffsiteServer(port, join(folder, 'data'), words).start(), {
-    user: userInfo().username,
+    user: isRoot ? 'nobody' : userInfo().username,
   })
 }
 
