@@ -1,4 +1,4 @@
-// What changes while nobody is logged in: a security fix, deploys from CI, and a newer image.
+// Three things change while nobody is logged in: a security fix, deploys from CI, and a newer image.
 
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'

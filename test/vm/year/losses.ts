@@ -1,4 +1,4 @@
-// What is lost: the machine with the data, and then the whole cluster with the owner's computer.
+// The machine with the data is lost, and then the whole cluster with the owner's computer.
 
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'

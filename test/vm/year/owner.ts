@@ -1,4 +1,4 @@
-// What the owner types, and what the owner is told.
+// The owner's commands, and the messages that the owner gets.
 
 import { slowly } from '../builder/scene.ts'
 import type { Year } from './scene.ts'

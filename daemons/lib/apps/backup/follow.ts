@@ -1,4 +1,4 @@
-// What the machines say about PostgreSQL's log, and when it needs a backup: docs/protocols/apps-follow.md.
+// The machines' reports on PostgreSQL's log, and when it needs a backup: docs/protocols/apps-follow.md.
 
 import { volumeOf } from '../archive/manifest.ts'
 import { timeText } from './points.ts'
@@ -37,7 +37,7 @@ interface Sending {
   generation: number
   /** The stream serves only backups with a higher number. */
   after: number
-  /** What it has sent since the last backup was begun. */
+  /** The amount of log that it has sent since the last backup was begun. */
   bytes: number
 }
 
