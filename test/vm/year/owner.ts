@@ -10,7 +10,7 @@ export const ASK_EACH_MS = 3_000
 
 /** `enter` types a command that must succeed, with the owner's words in place of the manual's, and returns the screen. */
 export async function enter(year: Year, line: string, more: Record<string, string> = {}): Promise<string> {
-  const words = Object.entries({ ...year.own, ...more })
+  const words = [...Object.entries(more), ...Object.entries(year.own)]
   const typed = words.reduce((text, [example, own]) => text.replaceAll(example, own), line)
   const { status, text } = await year.owner.enter(typed)
   if (status !== 0) throw new Error(`${typed} ended with status ${status}:\n${text}`)
