@@ -176,6 +176,7 @@ export class FleetNode {
   }
 
   #returned(isLost: boolean): void {
+    this.agent.noteReturn()
     this.jobs.mirror.reread()
     this.#self.reread()
     this.#leases.reread()

@@ -191,6 +191,29 @@ t.test('one machine is cut off: moved, and stopped there once it knows', async t
   for (const name of ['u', 'v', 'w', 'x']) t.equal(f.whereRuns(`${name}.service`).length, 1, name)
 })
 
+t.test('a unit that only one machine can run goes on when that machine returns', async t => {
+  const f = new TestFleet()
+  t.teardown(() => f.close())
+  for (const id of ['a', 'b']) f.add(id)
+  await f.clock.advance(TTL_MS)
+  const c = f.add('c')
+  c.metadata.x = 'y'
+  await f.put('home.service', fleet('MachineID=c'), 'launched')
+  await f.put('db.service', fleet('MachineOf=home.service'), 'launched')
+  await f.put('other.service', fleet('MachineMetadata=x=y'), 'launched')
+  t.ok(await f.untilRuns({ 'home.service': 1, 'db.service': 1, 'other.service': 1 }))
+  await f.clock.advance(TTL_MS)
+  const calls = c.systemd.calls.length
+  c.link!.isCut = true
+  await f.clock.advance(2 * TTL_MS)
+  t.equal(await f.read(f.keys.jobKey('db.service', 'target')), undefined, 'the engine has taken it away')
+  c.metadata.x = 'z'
+  c.link!.isCut = false
+  await f.clock.advance(3 * TTL_MS)
+  t.notMatch(JSON.stringify(c.systemd.calls.slice(calls)), /db|home/)
+  t.strictSame(c.systemd.running, ['db.service', 'home.service'], 'one that does not come back is stopped')
+})
+
 t.test('a registry that was wiped stops nothing', async t => {
   const f = new TestFleet()
   t.teardown(() => f.close())

@@ -1,7 +1,7 @@
 import { UserError } from '#lib/errors.ts'
 import { printable } from '#lib/printable.ts'
 import { describeStep, nextStep, type Step } from '../etcd.ts'
-import { DATA_SIZE, membershipScript, settingsScript } from '../scripts/members.ts'
+import { DATA_SIZE, heartbeatScript, membershipScript, settingsScript } from '../scripts/members.ts'
 import { installed, type Machine } from '../settings.ts'
 import { nodesOf, type Surveyed, speakerOf } from '../survey.ts'
 import { survey } from './machines.ts'
@@ -51,8 +51,19 @@ export async function settleMembers(session: Session, leaving?: string): Promise
       await shell.run(step.kind === 'set' ? settingsScript(step) : membershipScript(step)),
     ).trim()
     if (refusal !== '') return { why: `${describeStep(step)}: ${refusal}`, isWorking: await isCopying(step) }
+    await keepUnits(step)
     if (step.kind !== 'set' || step.restarts) session.progress.note(`etcd: ${describeStep(step)}`)
     return { value: step }
+  }
+  const keepUnits = async (step: Exclude<Step, { kind: 'done' | 'wait' }>) => {
+    const name = step.kind === 'set' ? step.restarts && step.node.name : step.kind === 'remove' && step.name
+    const stopped = cluster.find(({ machine }) => machine.name === name && name !== leaving)
+    const speaker = speakerOf(
+      cluster.filter(one => one !== stopped),
+      leaving,
+    )
+    if (stopped?.seen === undefined || speaker === undefined) return
+    await (await session.reach.machine(speaker.machine)).run(heartbeatScript(stopped.machine))
   }
   const isNew = watchProgress()
   const isCopying = async (step: Step) => {

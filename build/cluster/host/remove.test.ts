@@ -169,6 +169,18 @@ t.test('a dead update server does not keep another machine from going', async t 
   t.strictSame([wasReset(rig), rig.world.at(4).files.size, members(rig.world)], [[], 0, ['1', '2', '3']])
 })
 
+t.test('the heartbeat of each new member is prolonged as soon as its etcd stops', async t => {
+  const rig = three.copy()
+  await rig.must('remove core-02 --yes')
+  const { steps } = await rig.must('add core@203.0.113.2 --erase 203.0.113.2')
+  const next = steps.filter((_, at) => steps[at - 1]?.includes('setting up etcd (stop'))
+  const idOf = (last: number) => Buffer.from(`203.0.113.${last}`.padEnd(16)).toString('hex')
+  t.strictSame(
+    next,
+    [3, 2].map(last => `core-01: prolonging a machine's heartbeat (${idOf(last)})`),
+  )
+})
+
 t.test('a member is taken out of etcd through one that stays', async t => {
   const { steps } = await three.copy().must('remove core-01 --yes')
   t.match(

@@ -15,6 +15,8 @@ const LOCK_PAUSE_S = 5
 /** It outlasts the hold of a command whose network has gone. */
 const COLLEAGUE_S_MAX = 2 * SILENCE_S_MAX
 const UNLOCK_TRIES_MAX = 12
+/** A new member of etcd has this long to start and copy the data, before its machine's units move. */
+const WITHOUT_ETCD_S_MAX = 300
 const DATA = '/var/lib/etcd'
 const curl = sh`curl -sS --noproxy '*' --max-time 30`
 
@@ -84,6 +86,18 @@ export function membershipScript(step: Extract<Step, { kind: 'add' | 'promote' |
   return script(
     "changing etcd's members",
     sh`${curl} -d ${JSON.stringify(body)} ${`${ETCD}/v3/cluster/member/${step.kind}`} 2>&1 | jq -Rr 'fromjson? // {message: .} | .message // empty'`,
+  )
+}
+
+/**
+ * `heartbeatScript` prolongs fleet's heartbeat of a machine whose own etcd has just stopped, so that its units stay. It
+ * runs on another machine, and the next real heartbeat undoes it. It does nothing if fleet has its keys elsewhere.
+ */
+export function heartbeatScript({ machineId }: Machine): Script {
+  const key = `${ETCD}/v2/keys/_coreos.com/fleet/machines/${machineId}/object`
+  return script(
+    "prolonging a machine's heartbeat",
+    sh`${curl} -X PUT -d ${`ttl=${WITHOUT_ETCD_S_MAX}&refresh=true&prevExist=true`} ${key} > /dev/null || :`,
   )
 }
 

@@ -55,6 +55,8 @@ interface Rules {
 /** The interval between rounds when no event arrives. Failed units have their own retry times. */
 const ROUND_MS = 30_000
 const RETRY_MS = 1_000
+/** The engine has this long to give units back to a machine whose heartbeat has returned. */
+const RETURN_MS = 30_000
 /** Changes that come together are handled together. */
 const GATHER_MS = 20
 /** The agent reloads systemd after `CALM_MS` without a change, or after `STALE_MS_MAX` of constant changes. */
@@ -83,6 +85,7 @@ export class Agent {
   #stale: Stale | undefined
   #isReloadTold = false
   #isWarned = false
+  #returnedAt = Number.NEGATIVE_INFINITY
 
   constructor(options: AgentOptions) {
     this.#options = options
@@ -113,6 +116,11 @@ export class Agent {
   wake(): void {
     this.#changedUnits.add(undefined)
     this.#wakeup.request()
+  }
+
+  /** Notes that the heartbeat is back. A database that only this machine can run then need not restart. */
+  noteReturn(): void {
+    this.#returnedAt = this.#options.clock.now()
   }
 
   /** Runs until the signal aborts. Units keep running afterwards. */
@@ -177,7 +185,13 @@ export class Agent {
     // The store may have gone while texts were read.
     if (!jobs.isFresh) return RETRY_MS
     this.#changedUnits.clear()
-    const desired = desiredUnits({ jobs: jobs.all.values(), broken: jobs.broken.values(), machine })
+    const hasReturned = this.#options.clock.now() - this.#returnedAt < RETURN_MS
+    const desired = desiredUnits({
+      jobs: jobs.all.values(),
+      broken: jobs.broken.values(),
+      machine,
+      hasReturned,
+    })
     const steps = await this.#stopping.due(stepsTo(desired, this.#held, machineId))
     // Earlier failures no longer matter for units that have no steps left.
     this.#troubles.keepOnly(new Set(steps.map(step => (step.type === 'reload' ? '' : step.name))))

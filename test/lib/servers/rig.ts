@@ -35,6 +35,7 @@ const SUBJECTS: Record<string, RegExp> = {
   'shutting it out of the mesh': /meshctl remove (\S+)/g,
   "changing etcd's members": /member\/(\w+)|"ID":"(\d+)"|"http:\/\/([\d.]+)/g,
   'setting up etcd': /(stop) etcd|(removed-member)|ETCD_(PROXY)|_STATE=(\w+)/g,
+  "prolonging a machine's heartbeat": /machines\/(\w+)/g,
   'asking the update server': /"(?:action|version)":"([^"]+)/g,
   'deleting old releases': /amd64\/(\S+)/g,
   'setting up the builder': /rm -rf (program|keys)|(skipsRehearsal)/g,
