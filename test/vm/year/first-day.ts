@@ -29,14 +29,14 @@ export async function untilServed({ site, provider, living }: Year): Promise<voi
   }
 }
 
-/** `untilProtected` waits until each app with data can fail over. */
+/** `untilProtected` waits until each app with data can fail over, or has done so today. */
 export async function untilProtected(year: Year): Promise<void> {
   for (const app of WITH_DATA)
     await untilJson<AppBody>(
       year,
       `orlop apps ${app}`,
       `the failover of ${app}`,
-      ({ failover }) => failover?.state === 'ready',
+      ({ failover }) => failover?.state === 'ready' || failover?.state === 'resting',
     )
 }
 

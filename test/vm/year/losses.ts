@@ -33,6 +33,16 @@ function hasRowsUntil(t: Test, name: string, lostAt: readonly number[], at: numb
   )
 }
 
+/** `areSound` has each database read its tables and indexes. */
+export async function areSound(t: Test, year: Year): Promise<void> {
+  const flags = '-U postgres --install-missing --heapallindexed --parent-check --progress -s public'
+  t.match(await enter(year, `orlop exec -T reader db pg_amcheck ${flags}`), /[1-9]\d+ relations \(100%\)/)
+  t.match(
+    await enter(year, `orlop exec -T blog db mariadb -Ne 'check table notes.wp_comments extended'`),
+    /wp_comments\s+check\s+status\s+OK$/,
+  )
+}
+
 /** `deathOfHome` cuts the power of the machine with all data, and checks the messages against the rows. */
 export async function deathOfHome(t: Test, year: Year): Promise<void> {
   await untilProtected(year)
@@ -60,6 +70,7 @@ export async function deathOfHome(t: Test, year: Year): Promise<void> {
   t.ok(diedAt - logAt < 10_000, `PostgreSQL is of ${(diedAt - logAt) / 1000} s before the death`)
   hasRowsUntil(t, 'reader', accounts.reader.lostAt, logAt)
   hasRowsUntil(t, 'blog', accounts.blog.lostAt, timeIn(messages.blog, 'Its data is of'))
+  await areSound(t, year)
 }
 
 /** `replacement` follows `deathOfHome`: the owner removes the dead machine, and adds a new server. */
@@ -71,7 +82,7 @@ export async function replacement(t: Test, year: Year): Promise<void> {
     await server.untilLogin()
     t.match(await enter(year, typed('production.md', 'orlop cluster add')), 'The cluster has 3 machines')
     year.living.push(server)
-    await told(year, new RegExp(`^Resolved: ${HOME} has been unreachable`))
+    await told(year, new RegExp(`^Resolved: ${HOME} is unreachable`))
     await untilServed(year)
     await untilAnswered(visitors)
   })
