@@ -3,7 +3,7 @@
 import t from 'tap'
 import { KIT, OFFSITE, ROWS, reasonOf } from './backup-sim/cluster.ts'
 import { begin, failEachStep, live, namesIn } from './backup-sim/scenes.ts'
-import { DAY, HOUR } from './backup-sim/time.ts'
+import { DAY, HOUR, pass } from './backup-sim/time.ts'
 
 const request = { kit: KIT, homes: {}, isTrial: false, isPlan: false }
 const drilledOffsite = ({ offsite }) =>
@@ -137,6 +137,34 @@ t.test('recover says that a newer backup may be unreadable', async t => {
   world.offsite.listed().at(-1).isUnreadable = true
   const { lines, notes } = await world.addCluster(1).ask('/recover', { ...request, isPlan: true })
   t.match([lines[1], notes[0]], [/backup 2/, /^shop: a backup at off-site is too damaged to be listed/])
+})
+
+t.test('recover doubts a kit whose place has had no backup for days', async t => {
+  const { world, cluster } = await begin(t)
+  cluster.saveKeys()
+  const notes = async () => (await world.addCluster(1).ask('/recover', { ...request, isPlan: true })).notes
+  await pass(DAY)
+  t.strictSame(await notes(), [])
+  await pass(2 * DAY + HOUR)
+  t.match((await notes()).join(), /^this backup is 3 days old.* look for a newer kit/)
+})
+
+t.test('a place that loses its protection is a trouble, until that is mended or accepted', async t => {
+  const { world, cluster } = await begin(t, { days: 0 })
+  const troubleAfter = async (...kinds: string[]) => {
+    for (const kind of kinds) {
+      world.protection = { kind, why: `it is ${kind}` }
+      await live(cluster, DAY + HOUR, 'protection')
+    }
+    return (await cluster.troubles())['backup protection']
+  }
+  t.equal(await troubleAfter('deletable'), undefined, 'it never was protected')
+  t.equal(await troubleAfter('protected', 'unknown'), undefined)
+  t.match(await troubleAfter('deletable', 'deletable'), /^it is deletable\. Mend the storage/)
+  t.equal(await troubleAfter('protected'), undefined)
+  t.ok(await troubleAfter('deletable'))
+  await cluster.ask('/offsite', { offsite: OFFSITE })
+  t.equal(await troubleAfter('deletable'), undefined)
 })
 
 t.test('a login that expires is refused', async t => {

@@ -5,6 +5,7 @@ export const BACKUPS: readonly Listed[] = [
   ...Object.entries({
     'sim-long': 500,
     offsite: 170,
+    recover: 120,
     probe: 40,
     'break-in': 150,
     versions: 250,

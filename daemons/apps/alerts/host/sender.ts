@@ -20,6 +20,7 @@ const STATE_KEY = `${ALERTS_KEY}/state`
 /** The state of the machine's own alert, which outlives a restart of appd. /run takes writes when STATE does not. */
 const OWN_FILE = '/run/appd-alerts.json'
 const NO_ETCD_MINUTES = 5
+const REPLACED = 'it is not sent, since another cluster has been recovered from this one'
 /** A holder steps down after so many failed polls, or tries of a URL, in a row. */
 const FAILURES_MAX = 3
 
@@ -107,7 +108,10 @@ export class Sender {
       this.#duty.stepDown()
     // The missing ping is the only way to say that messages do not get through.
     if (after === undefined || outboxes.some(([, { failures }]) => failures > 0)) return
-    await replaceKey(keys, STATE_KEY, after, encodeState(await this.#ping(told, settings, signal)))
+    // A cluster that was recovered from this one has the same URL, and a ping from here would hide its death.
+    const isReplaced = seen.apps?.backups?.isTaken && settings.ping !== ''
+    const pinged = isReplaced ? { ...told, pingFailure: REPLACED } : await this.#ping(told, settings, signal)
+    await replaceKey(keys, STATE_KEY, after, encodeState(pinged))
   }
 
   /** An etcd that takes no writes counts as none, since no machine can hold the lease then. */

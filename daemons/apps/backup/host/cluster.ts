@@ -181,7 +181,7 @@ export class ClusterPoints {
         ? { ...where, isUndeployed: true }
         : hasData
           ? where
-          : { ...where, revision: revision! }
+          : { ...where, revision: revision!, ...(app.head.tried && { tried: app.head.tried }) }
     })
     const left = [...(recovery?.left ?? []), ...store.unreadable().keys()].filter(
       name => !apps.some(app => app.name === name),

@@ -1,7 +1,7 @@
 // The choice of the off-site place, and the daily check of whether it is protected.
 
 import type { Offsite } from '#lib/apps/backup/offsite.ts'
-import type { Protection } from '#lib/apps/backup/protection.ts'
+import { type Protection, protectionAfter } from '#lib/apps/backup/protection.ts'
 import { writableOffsite } from '#lib/apps/backup/records.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Repository } from '../restic/host/repository.ts'
@@ -88,7 +88,7 @@ export async function watchProtection({ context, places }: Engine): Promise<void
   if (offsite === undefined || !records.isFresh) return
   const { kind = 'unknown', at = 0 } = offsite.protection ?? {}
   if (Math.abs(Date.now() - at) < (kind === 'unknown' ? UNKNOWN_MINUTES : DAY_MINUTES) * minuteMs) return
-  const protection = await places.probe(offsite)
+  const protection = protectionAfter(offsite.protection, await places.probe(offsite))
   // The user may have chosen another place meanwhile.
   await records.change(settings =>
     settings.offsite?.since === offsite.since

@@ -10,7 +10,8 @@ import { neededPaths } from '#lib/apps/mounted.ts'
 import { isAppName } from '#lib/apps/names.ts'
 import type { Revision } from '#lib/apps/revision.ts'
 import { headForDeploy } from '#lib/apps/rollout/begin.ts'
-import type { AppState } from '#lib/apps/rollout/view.ts'
+import { withTriedOf } from '#lib/apps/rollout/tried.ts'
+import type { AppState, FleetView } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { UnitBody } from '#lib/fleet/shapes.ts'
 import { dataOf } from '../../data/host/replace.ts'
@@ -36,11 +37,16 @@ export interface Entry extends Pick<Planned, 'head'> {
   /** That backup, and the keys of its data. */
   stored?: Stored
   data?: string[]
+  /** Its data and sent images have come in an earlier try. */
+  isRestart?: true
   /** That of the head on which the plan rests. */
   index: number | undefined
 }
 
-/** `planApps` adds the notes, and the failures of the apps that it leaves out, to `body`. */
+/**
+ * `planApps` plans the `wanted` apps, and restarts those of an earlier call that have failed after their data came.
+ * It adds the notes, and the failures of the apps that it leaves out, to `body`.
+ */
 export async function planApps(
   call: RecoverCall,
   source: Source,
@@ -52,7 +58,8 @@ export async function planApps(
   const { context } = call
   const view = await context.fleet.look()
   const entries: Entry[] = []
-  for (const { name, home, revision, isUndeployed } of wanted) {
+  for (const former of wanted) {
+    const { name, home, revision, isUndeployed } = former
     const app = apps.find(one => one.name === name)
     try {
       // An intruder with the password can write a manifest, and a name becomes part of keys and paths.
@@ -75,7 +82,7 @@ export async function planApps(
           name,
           line: `${name} has no data, and starts at revision ${wanted.number}.`,
           wanted,
-          head: headForDeploy(app, wanted, view),
+          head: withTriedOf(former, headForDeploy(app, wanted, view)),
           revision: isKept ? undefined : wanted,
           index: app?.index,
         })
@@ -84,7 +91,18 @@ export async function planApps(
       body.failures.push(`${name}: ${reasonOf(error, context)}`)
     }
   }
-  return entries
+  const others = apps.filter(app => !wanted.some(({ name }) => name === app.name))
+  return [...entries, ...others.flatMap(app => restartOf(app, view) ?? [])]
+}
+
+/** `restartOf` keeps the data, since the services that did start may have written to it. */
+function restartOf(app: AppState, view: FleetView): Entry | undefined {
+  const { name, head, index } = app
+  const wanted = app.revisions.get(head.target)
+  if (head.phase !== 'failed' || head.good !== 0 || !head.transferredIn || wanted === undefined)
+    return undefined
+  const line = `${name} has its data, and starts revision ${wanted.number} again.`
+  return { name, line, wanted, index, head: headForDeploy(app, wanted, view), isRestart: true }
 }
 
 async function planData(
@@ -133,7 +151,7 @@ async function planData(
   return {
     name,
     line: planned.lines.join(' '),
-    head: planned.head!,
+    head: withTriedOf(manifest.head, planned.head!),
     revision: planned.revision,
     wanted: revision,
     point: nameOf(point),

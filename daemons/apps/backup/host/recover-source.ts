@@ -12,7 +12,7 @@ import type { RecoverBody } from '#lib/apps/backup/shapes.ts'
 import type { AppState } from '#lib/apps/rollout/view.ts'
 import { UserError } from '#lib/errors.ts'
 import type { Repository } from '../restic/host/repository.ts'
-import { hasStatus } from '../restic/output.ts'
+import { hasStatus, ResticError } from '../restic/output.ts'
 import type { Context, Progress } from './context.ts'
 import { readKeysBack } from './keys.ts'
 import { CLUSTER, type Places } from './places.ts'
@@ -20,6 +20,8 @@ import { reasonOf } from './work.ts'
 
 /** The default retention keeps fewer backups of the cluster's keys, so each is tried. */
 const OLDER_TRIED_MAX = 100
+/** The words of restic's server, S3 and ssh. */
+const REFUSED_LOGIN = /\(40[13]\)|access denied|access key|signature|permission denied/i
 
 /** `RecoverCall` is one request of `recover`. */
 export interface RecoverCall {
@@ -60,7 +62,16 @@ export async function openSource(
   const repository = await places.offsite(kit.offsite, CLUSTER, kit.password)
   progress(`reading ${repository.access.place}`)
   const notes: string[] = []
-  const whole = (await repository.points()).filter(({ isWhole }) => isWhole)
+  const all = await repository.points().catch(error => {
+    // With `--before` the login comes from the user's environment.
+    if (before !== undefined || !(error instanceof ResticError) || !REFUSED_LOGIN.test(error.message))
+      throw error
+    throw new UserError(
+      error.message,
+      'if the login has changed, write the new one into the kit, under "offsite"',
+    )
+  })
+  const whole = all.filter(({ isWhole }) => isWhole)
   const points = pointsBefore(whole, before, 'the cluster', notes)
   const first = Math.max(
     0,

@@ -51,12 +51,12 @@ export async function submitUnits({ root }: Context, units: readonly UnitBody[])
 /** `beginApp` writes the head that starts an app's roll-out. @throws UserError */
 export async function beginApp(
   { context, progress }: RecoverCall,
-  { name, head, revision, wanted, point: given, index }: Entry,
+  { name, head, revision, wanted, point: given, index, isRestart }: Entry,
   { repository, point }: Source,
 ): Promise<void> {
   const { store, records, images } = context
   // The home of an app with data loads its images from the app's own backup.
-  for (const reference of head!.transfer ? [] : sentImages(wanted)) {
+  for (const reference of head!.transfer || isRestart ? [] : sentImages(wanted)) {
     progress(`loading ${reference}`)
     await getImage(context, { reference, isSent: true }, repository, point.id)
     await images.secure(reference)

@@ -13,8 +13,11 @@ import { openSource, type RecoveryState, type Source, staleApps } from './recove
 import { beginApp, checkHomes, hasFailed, isRolling, portablePolicies, submitUnits } from './recover-steps.ts'
 import { reasonOf } from './work.ts'
 
+const DAY_MS = 86_400_000
+const STALE_DAYS = 2
 const TRIAL =
   'This is a trial: nothing is written off-site, and alerts stay off. The apps do run, and may send mail.'
+const OLD_MACHINES = 'keep the old machines off, or they run the apps and their timed jobs too'
 const STILL_TRIAL =
   'run this command again when the apps have the newer data: until then this cluster is a trial'
 
@@ -61,6 +64,7 @@ export class Recovery {
       return (stale?.has(name) === true && head.transfer === undefined) || hasFailed(head)
     }
     const notes = [...(isTrial ? [TRIAL] : []), ...source.notes, ...(trial ? goneNotes(manifest, apps) : [])]
+    if (!hasKeys) notes.push(...ageNotes(point.at))
     const body: RecoveryBody = { lines: [], notes, apps: [], failures: [], todo: [] }
     // The data of a drill must not go off-site, so the cluster stays a trial until that is replaced.
     if (!isTrial && manifest.apps.some(({ name, hasData }) => hasData && stale?.has(name)))
@@ -79,6 +83,7 @@ export class Recovery {
     if (!hasKeys)
       body.lines.push(...manifest.units.map(({ name, desiredState }) => `unit ${name}, ${desiredState}`))
     body.todo = [...(body.isStillTrial ? [STILL_TRIAL] : []), ...todoOf(entries, manifest, trial ? apps : [])]
+    if (!isTrial) body.todo.push(OLD_MACHINES)
     if (isPlan) return body
     const left = manifest.apps.filter(app => !app.isUndeployed && isDue(app.name)).map(({ name }) => name)
     // Any restore that succeeds from now on ends an app's staleness, also one of an older backup by hand.
@@ -152,6 +157,15 @@ export class Recovery {
     if (!recovery.hasKeys) await submitUnits(this.#context, manifest.units)
     await records.change(settings => ({ ...settings, recovery: { ...settings.recovery!, hasKeys: true } }))
   }
+}
+
+/** `ageNotes` doubts the kit, since a cluster backs up its keys every hour, and an old kit still opens a former place. */
+function ageNotes(at: number): string[] {
+  const days = Math.floor((Date.now() - at) / DAY_MS)
+  if (days < STALE_DAYS) return []
+  return [
+    `this backup is ${days} days old. If the cluster has lived longer, look for a newer kit with another place`,
+  ]
 }
 
 function requireEmpty(apps: readonly string[]): void {

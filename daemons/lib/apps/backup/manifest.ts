@@ -26,8 +26,14 @@ export interface AppManifest {
 
 /** `ClusterManifest` describes a backup of the cluster's keys. */
 export interface ClusterManifest {
-  /** An app with data has its revision in its own backups. `home` is a host name. */
-  apps: { name: string; hasData: boolean; home?: string; isUndeployed?: boolean; revision?: Revision }[]
+  /** An app with data has its revision and `tried` in its own backups. `home` is a host name. */
+  apps: (Pick<Head, 'tried'> & {
+    name: string
+    hasData: boolean
+    home?: string
+    isUndeployed?: boolean
+    revision?: Revision
+  })[]
   /** The units of no app. */
   units: UnitBody[]
   /** By key: certificates, logins and the settings of alerts, which a new cluster may keep by the other API. */

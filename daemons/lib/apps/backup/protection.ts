@@ -9,12 +9,20 @@ export interface Protection {
   isAppendOnly?: boolean
   /** The time of the attempt. */
   at: number
+  /** When the place was last found protected, if it is not now. */
+  protectedAt?: number
 }
 
 const VERDICTS: Readonly<Record<Protection['kind'], string>> = {
   protected: 'protected',
   deletable: 'root on a machine can delete these backups',
   unknown: 'not known whether root on a machine can delete these backups',
+}
+
+/** `protectionAfter` remembers a protection that is gone, also through attempts that have shown nothing. */
+export function protectionAfter(old: Protection | undefined, fresh: Protection): Protection {
+  const protectedAt = old?.kind === 'protected' ? old.at : old?.protectedAt
+  return fresh.kind === 'protected' || protectedAt === undefined ? fresh : { ...fresh, protectedAt }
 }
 
 /** `protectionLines` tells the verdict, and what follows from it. */

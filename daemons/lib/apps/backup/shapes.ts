@@ -132,6 +132,8 @@ export interface BackupsBody {
   protection?: Protection
   /** That place is only read. */
   isTrial?: boolean
+  /** Another cluster has been recovered from that place. */
+  isTaken?: boolean
   /** The apps with data or backups. */
   apps: BackupRow[]
   cluster?: BackupRow

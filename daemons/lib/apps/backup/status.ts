@@ -14,7 +14,7 @@ export const CLUSTER_MINUTES = 60
 const UNPRUNED_MINUTES_MAX = 3 * 24 * 60
 const CROWDED = 'new backups go off-site only. Free some room there, or add a machine'
 const TAKEN =
-  'another cluster has been recovered from this place, so this one writes there no more. Choose another by --to'
+  'another cluster has been recovered from this place, so this one writes there no more. Both run the apps: power one off, and if this one stays, give it another place by --to'
 
 interface Scene {
   records: RecordSource
@@ -46,6 +46,7 @@ export function backupsOf(
     ...(settings?.offsite && { offsite: shownUrl(settings.offsite.url) }),
     ...(settings?.offsite?.protection && { protection: settings.offsite.protection }),
     ...(settings?.isTrial && { isTrial: true }),
+    ...(isTaken(scene) && { isTaken: true }),
     apps: [...names].sort().map(rowOf),
     ...(settings && { cluster: clusterRow(settings, apps.length > 0, scene) }),
   }
@@ -137,24 +138,29 @@ function duesOf(
   graceMs: number,
   last: Point | undefined,
   offsite: Point | undefined,
-  { settings, records, now }: Scene,
+  scene: Scene,
   offsiteEveryMs = 0,
 ): Pick<BackupRow, 'overdueAt' | 'offsiteOverdueAt'> {
+  const { settings, now } = scene
   const latest = (...times: (number | undefined)[]): number =>
     Math.max(0, ...times.flatMap(at => (at === undefined || isAhead(at, now) ? [] : at)))
   const since = latest(start, settings?.since)
   const overdueAt = latest(since, last?.at) + graceMs
   const place = settings?.isTrial ? undefined : settings?.offsite
   if (place === undefined) return { overdueAt }
-  const isTaken = writableOffsite(records) === undefined
   const from = latest(since, place.since, offsite?.at)
   // The interval counts once: three of a week would hide a dead place for most of a month.
-  return { overdueAt, offsiteOverdueAt: isTaken ? from : from + offsiteEveryMs + graceMs }
+  return { overdueAt, offsiteOverdueAt: isTaken(scene) ? from : from + offsiteEveryMs + graceMs }
 }
 
-function offsiteProblem(problem: BackupRow['problems']['offsite'], { records, settings }: Scene) {
-  if (settings?.offsite === undefined || settings.isTrial) return undefined
-  return writableOffsite(records) === undefined ? { since: settings.offsite.since, why: TAKEN } : problem
+function isTaken({ records, settings }: Scene): boolean {
+  return settings?.offsite !== undefined && !settings.isTrial && writableOffsite(records) === undefined
+}
+
+function offsiteProblem(problem: BackupRow['problems']['offsite'], scene: Scene) {
+  const { offsite, isTrial } = scene.settings ?? {}
+  if (offsite === undefined || isTrial) return undefined
+  return isTaken(scene) ? { since: offsite.since, why: TAKEN } : problem
 }
 
 function pruneProblem(problem: Problem | undefined, { minuteMs, now }: Scene): Problem | undefined {

@@ -1,3 +1,4 @@
+import type { Protection } from './protection.ts'
 import { isAhead } from './schedule.ts'
 import type { BackupRow, BackupsBody, Problem } from './shapes.ts'
 
@@ -15,9 +16,14 @@ export interface BackupTrouble {
 }
 
 /** `backupTroubles` gives one trouble for each cause, however many apps it concerns. */
-export function backupTroubles({ apps, cluster }: BackupsBody, now: number): BackupTrouble[] {
+export function backupTroubles({ apps, cluster, protection }: BackupsBody, now: number): BackupTrouble[] {
   const rows = cluster === undefined ? apps : [...apps, cluster]
-  return [...roomTroubles(rows, now), ...offsiteTroubles(rows, now), ...rows.flatMap(row => own(row, now))]
+  return [
+    ...roomTroubles(rows, now),
+    ...offsiteTroubles(rows, now),
+    ...protectionTroubles(protection),
+    ...rows.flatMap(row => own(row, now)),
+  ]
 }
 
 /** `isOverdue` tells whether either place has had no new backup for too long. */
@@ -61,6 +67,15 @@ function offsiteTroubles(rows: readonly BackupRow[], now: number): BackupTrouble
   const since = Math.min(now, ...late.map(row => row.offsiteOverdueAt!))
   const what = `the off-site backups of ${namesOf(late)} are overdue`
   return [{ key: 'backup offsite', level: 'bad', what, why, since, command: 'fleetctl backups' }]
+}
+
+/** A place that has never been protected is its owner's choice. */
+function protectionTroubles(protection: Protection | undefined): BackupTrouble[] {
+  if (protection?.kind !== 'deletable' || protection.protectedAt === undefined) return []
+  const what = 'the off-site backups are no longer protected'
+  const why = `${protection.why}. Mend the storage, or accept that by repeating --to and --kit`
+  const since = protection.protectedAt
+  return [{ key: 'backup protection', level: 'warn', what, why, since, command: 'fleetctl backups' }]
 }
 
 function own(row: BackupRow, now: number): BackupTrouble[] {

@@ -40,7 +40,19 @@ export function withTried(
     const name = normalName(image.name)
     if (autoUpdate?.mode !== 'update' && old[name] === undefined) continue
     const hashes = images.flatMap(one => (normalName(one.name) === name ? hashesOf(one.facts ?? one) : []))
-    tried[name] = [...new Set([...(old[name] ?? []), ...hashes].reverse())].slice(0, HASHES_MAX).reverse()
+    tried[name] = newest([...(old[name] ?? []), ...hashes])
   }
   return Object.keys(tried).length === 0 ? head : { ...head, tried }
+}
+
+/** `withTriedOf` adds the memory of a lost cluster to the head of a recovered app, so that a rolled-back image stays held. */
+export function withTriedOf(former: Pick<Head, 'tried'>, head: Head): Head {
+  const names = Object.entries(former.tried ?? {}).flatMap(([name, hashes]) =>
+    Array.isArray(hashes) ? [[name, newest([...hashes, ...(head.tried?.[name] ?? [])])]] : [],
+  )
+  return names.length === 0 ? head : { ...head, tried: { ...head.tried, ...Object.fromEntries(names) } }
+}
+
+function newest(hashes: readonly string[]): string[] {
+  return [...new Set(hashes.toReversed())].slice(0, HASHES_MAX).reverse()
 }
