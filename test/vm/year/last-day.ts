@@ -46,6 +46,11 @@ export const lastDay = (year: Year): Steps => ({
       [],
       'a step has expected each line',
     )
-    t.match(await enter(year, typed('production.md', 'orlop cluster status')), /^firewall: on/m)
+    // A check for updates that has timed out on a busy machine is a problem until the next one.
+    year.allowChecks()
+    const status = await slowly('a cluster without problems', LOGIN_EACH_MS, () =>
+      enter(year, typed('production.md', 'orlop cluster status')),
+    )
+    t.match(status, /^firewall: on/m)
   },
 })

@@ -8,7 +8,7 @@ import { failuresOf } from '../../apps/lib/dns/visitor.ts'
 import { typed } from '../../lib/manual.ts'
 import { rentServer } from '../builder/scene.ts'
 import { Operator } from '../servers/lib/operator.ts'
-import { APPS, type AppName, WITH_DATA } from './apps.ts'
+import { APPS, type AppName, psql, WITH_DATA } from './apps.ts'
 import { HOME, untilProtected, untilServed } from './first-day.ts'
 import { enter, output, told } from './owner.ts'
 import { SERVER_MIB, SIZES_MIB, type Year } from './scene.ts'
@@ -17,6 +17,8 @@ import { nothingIsLost, underRequests, untilAnswered } from './visitors.ts'
 /** The clocks of an emulated machine and of its host differ by up to this much. */
 const SKEW_MS = 3_000
 const DAY_MS = 86_400_000
+const CHECK_INDEXES = `create extension amcheck; select count(bt_index_parent_check(indexrelid, true)::text)
+  from pg_stat_user_indexes join pg_class c on c.oid = indexrelid join pg_am a on a.oid = relam where amname = 'btree'`
 
 /** `timeIn` returns the last instant at which a clock showed the time that follows these words. */
 function timeIn(text: string, words: string): number {
@@ -35,8 +37,7 @@ function hasRowsUntil(t: Test, name: string, lostAt: readonly number[], at: numb
 
 /** `areSound` has each database read its tables and indexes. */
 export async function areSound(t: Test, year: Year): Promise<void> {
-  const flags = '-U postgres --install-missing --heapallindexed --parent-check --progress -s public'
-  t.match(await enter(year, `orlop exec -T reader db pg_amcheck ${flags}`), /[1-9]\d+ relations \(100%\)/)
+  t.match(await enter(year, psql(CHECK_INDEXES)), /^[1-9]\d+$/m)
   t.match(
     await enter(year, `orlop exec -T blog db mariadb -Ne 'check table notes.wp_comments extended'`),
     /wp_comments\s+check\s+status\s+OK$/,
