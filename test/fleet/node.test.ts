@@ -214,6 +214,22 @@ t.test('a unit that only one machine can run goes on when that machine returns',
   t.strictSame(c.systemd.running, ['db.service', 'home.service'], 'one that does not come back is stopped')
 })
 
+t.test('a machine that returns does not keep a unit beside one that conflicts with it', async t => {
+  const f = new TestFleet()
+  t.teardown(() => f.close())
+  f.add('a')
+  await f.clock.advance(TTL_MS)
+  const c = f.add('c')
+  await f.put('old.service', fleet('MachineID=c'), 'launched')
+  t.ok(await f.untilRuns({ 'old.service': 1 }))
+  c.link!.isCut = true
+  await f.clock.advance(2 * TTL_MS)
+  await f.put('new.service', fleet('MachineID=c\nConflicts=old.service'), 'launched')
+  c.link!.isCut = false
+  t.ok(await f.untilRuns({ 'new.service': 1 }))
+  t.strictSame(c.systemd.running, ['new.service'])
+})
+
 t.test('a registry that was wiped stops nothing', async t => {
   const f = new TestFleet()
   t.teardown(() => f.close())
