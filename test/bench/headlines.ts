@@ -29,6 +29,14 @@ const HEADLINES: [what: string, section: string, quote: (row: FindRow) => string
     },
   ],
   [
+    'a rolling update of three replicas',
+    'deploy',
+    row => {
+      const [ours, theirs] = row('a rolling update of 3')
+      return `${whole(ours)} s; ${whole(theirs)} s with Docker Swarm in the same run`
+    },
+  ],
+  [
     "download for Debian's security fix of libssl",
     'update-fixes',
     row => {

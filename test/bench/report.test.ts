@@ -139,7 +139,8 @@ t.test('the headlines change only when all are of one commit and one host', asyn
   const start = machine =>
     firstStartSection({ seconds: 200.2, idleMemoryMiB: [1, 150.3, 900], containers, machine })
   const { image } = imageSections({ ...whole, machine: here })
-  await publish({ image, 'update-fixes': again('update-fixes'), 'etcd-v3': again('etcd-v3') }, root)
+  const others = ['deploy', 'update-fixes', 'etcd-v3'].map(name => [name, again(name)])
+  await publish({ image, ...Object.fromEntries(others) }, root)
   for (const other of [{ commit: '4567abcd' }, { commit: undefined }, { cpu: 'Another' }]) {
     await publish({ start: start({ ...here, ...other }) }, root)
     t.strictSame((await pagesIn(root)).slice(1), [numbers, readme], JSON.stringify(other))
@@ -148,7 +149,7 @@ t.test('the headlines change only when all are of one commit and one host', asyn
   for (const text of (await pagesIn(root)).slice(1))
     t.match(
       text,
-      /at 0123abcd on 2 cores of A processor, without KVM:.* 181 MB,.* 200 s .* 150 MiB idle; 221 MiB /s,
+      /at 0123abcd on 2 cores of A processor, without KVM:.* 181 MB,.* 200 s .* 150 MiB idle; 221 MiB .* \d+ s; \d+ s with Docker Swarm/s,
     )
   await t.rejects(
     publish({ start: measuredBy('start', here) }, root),
