@@ -63,7 +63,12 @@ export async function settleMembers(session: Session, leaving?: string): Promise
       leaving,
     )
     if (stopped?.seen === undefined || speaker === undefined) return
-    await (await session.reach.machine(speaker.machine)).run(heartbeatScript(stopped.machine))
+    const shell = await session.reach.machine(speaker.machine)
+    const refusal = printable(await shell.run(heartbeatScript(stopped.machine))).trim()
+    if (refusal !== '')
+      session.progress.note(
+        `The units of ${name} may restart, as its heartbeat was not prolonged: ${refusal}`,
+      )
   }
   const isNew = watchProgress()
   const isCopying = async (step: Step) => {

@@ -181,6 +181,16 @@ t.test('the heartbeat of each new member is prolonged as soon as its etcd stops'
   )
 })
 
+t.test('a heartbeat that cannot be prolonged is named, and the machine is added', async t => {
+  const rig = three.copy()
+  await rig.must('remove core-02 --yes')
+  const { notes } = await rig.must('add core@203.0.113.2 --erase 203.0.113.2', {
+    before: step => (step.includes('prolonging') ? 'Key not found\n' : undefined),
+  })
+  t.ok(notes.includes('The units of core-03 may restart, as its heartbeat was not prolonged: Key not found'))
+  t.strictSame(members(rig.world).length, 3)
+})
+
 t.test('a member is taken out of etcd through one that stays', async t => {
   const { steps } = await three.copy().must('remove core-01 --yes')
   t.match(

@@ -19,6 +19,9 @@ const UNLOCK_TRIES_MAX = 12
 const WITHOUT_ETCD_S_MAX = 300
 const DATA = '/var/lib/etcd'
 const curl = sh`curl -sS --noproxy '*' --max-time 30`
+const fleetsMachines = sh`${curl} --unix-socket /run/fleet.sock localhost/fleet/v1/machines 2> /dev/null`
+/** It reads what curl has printed, and prints only the reason of a failure. */
+const refusal = sh`jq -Rr 'fromjson? // {message: .} | .message // empty'`
 
 /** `lockIdOf` returns the holder of the reboot lock for a command that goes through this machine. */
 export function lockIdOf(machine: string): string {
@@ -85,19 +88,21 @@ export function membershipScript(step: Extract<Step, { kind: 'add' | 'promote' |
     step.kind === 'add' ? { peerURLs: [peerUrl(step.node.address)], isLearner: true } : { ID: step.member.id }
   return script(
     "changing etcd's members",
-    sh`${curl} -d ${JSON.stringify(body)} ${`${ETCD}/v3/cluster/member/${step.kind}`} 2>&1 | jq -Rr 'fromjson? // {message: .} | .message // empty'`,
+    sh`${curl} -d ${JSON.stringify(body)} ${`${ETCD}/v3/cluster/member/${step.kind}`} 2>&1 | ${refusal}`,
   )
 }
 
 /**
  * `heartbeatScript` prolongs fleet's heartbeat of a machine whose own etcd has just stopped, so that its units stay. It
- * runs on another machine, and the next real heartbeat undoes it. It does nothing if fleet has its keys elsewhere.
+ * runs on another machine, and the next real heartbeat undoes it. It prints etcd's refusal, as when fleet has other keys,
+ * unless fleet does not list the machine, which then has no units to keep.
  */
 export function heartbeatScript({ machineId }: Machine): Script {
   const key = `${ETCD}/v2/keys/_coreos.com/fleet/machines/${machineId}/object`
   return script(
     "prolonging a machine's heartbeat",
-    sh`${curl} -X PUT -d ${`ttl=${WITHOUT_ETCD_S_MAX}&refresh=true&prevExist=true`} ${key} > /dev/null || :`,
+    sh`why=$(${curl} -X PUT -d ${`ttl=${WITHOUT_ETCD_S_MAX}&refresh=true&prevExist=true`} ${key} 2>&1 | ${refusal}) || :
+[ -z "$why" ] || ! ${fleetsMachines} | grep -qF ${machineId!} || echo "$why"`,
   )
 }
 
@@ -135,7 +140,7 @@ export function lackScript(extensions: readonly string[]): Script {
   return script(
     'waiting for its services',
     sh`${['boot-complete.target', 'mesh.service', 'etcd.service', 'fleet.service'].map(active)}
-${curl} --unix-socket /run/fleet.sock localhost/fleet/v1/machines 2> /dev/null | grep -qFf /etc/machine-id || { echo fleet.service; exit; }
+${fleetsMachines} | grep -qFf /etc/machine-id || { echo fleet.service; exit; }
 ${extensions.map(name => active(`orlop-extension@${name}.service`))}`,
   )
 }
