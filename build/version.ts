@@ -16,6 +16,8 @@ export interface OrlopVersion {
   commit?: string | undefined
   /** In seconds since the epoch; 0 if it is not known. */
   commitDate: number
+  /** The commit that its images name: the last one that has changed their sources. Only the builder's Orlop has it. */
+  imageCommit?: string | undefined
 }
 
 /** `defaultImageVersion` takes the version of package.json. Users who have changed it number their images that way. */

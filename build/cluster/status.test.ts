@@ -85,6 +85,16 @@ t.test('each Orlop is named with those who have it', async t => {
   ])
 })
 
+t.test('the builder is not named if its later commits have changed no image', async t => {
+  const orlop = { version: '0.5.0', commit: 'f'.repeat(40), commitDate: 6 }
+  const about = imageCommit =>
+    lines({ order: { orlop: { ...orlop, imageCommit } } }, {}, {}).filter(line => line.startsWith('Orlop'))
+  const machines = 'Orlop 0.5.0 (commit 0123456789ab): all machines'
+  t.strictSame(about('0123456789ab'.padEnd(40, '0')), [machines])
+  for (const other of ['e'.repeat(40), undefined, 7])
+    t.strictSame(about(other), [machines, 'Orlop 0.5.0 (commit ffffffffffff): the builder'])
+})
+
 t.test(
   'the firewall is shown as each kernel has it, and one that is not as applied needs a person',
   async t => {

@@ -143,7 +143,7 @@ export function statusOf(
         : holders.map(id => settings.machines.find(({ machineId }) => machineId === id)?.name ?? id),
     rollout: rollout ? { version: printable(`${rollout.version}`), state: rollout.state } : null,
     ...fixes,
-    builderOrlop: newestOrlop(cluster.map(({ seen }) => seen?.order?.orlop)) ?? null,
+    builderOrlop: builderOrlopOf(cluster),
     problems: problems.map(printable),
     notes: [...notesOf(settings, differing), ...loaderNotes(server, cluster)],
   }
@@ -245,6 +245,14 @@ function problemsOf({ name, machineId }: Machine, seen: Seen, cluster: readonly 
   ]
 }
 
+function builderOrlopOf(cluster: readonly Surveyed[]): OrlopVersion | null {
+  const all = cluster.map(({ seen }) => seen?.order?.orlop)
+  const newest = newestOrlop(all)
+  if (newest === undefined) return null
+  const imageCommit = all.find(one => one?.commit === newest.commit)?.imageCommit
+  return typeof imageCommit === 'string' ? { ...newest, imageCommit } : newest
+}
+
 function orlopLines({ machines, builderOrlop }: Status): string[] {
   const groups = Map.groupBy(
     machines.filter(({ version }) => version !== null),
@@ -254,8 +262,9 @@ function orlopLines({ machines, builderOrlop }: Status): string[] {
     const names = group.length === machines.length ? 'all machines' : group.map(({ name }) => name).join(', ')
     return `Orlop ${orlop}: ${names}`
   })
-  const next = builderOrlop && describeOrlop(builderOrlop)
-  return next && !groups.has(next) ? [...lines, `Orlop ${next}: the builder`] : lines
+  if (!builderOrlop) return lines
+  const built = describeOrlop({ ...builderOrlop, commit: builderOrlop.imageCommit ?? builderOrlop.commit })
+  return groups.has(built) ? lines : [...lines, `Orlop ${describeOrlop(builderOrlop)}: the builder`]
 }
 
 function firewallLines({ machines }: Status): string[] {

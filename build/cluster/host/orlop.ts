@@ -1,7 +1,7 @@
 // An older Orlop never replaces a newer one: docs/protocols/cluster.md, "Which Orlop is newer".
 
 import { lockPath } from '../../deb/lock.ts'
-import { ownOrlop } from '../../host/commit.ts'
+import { orlopOfImage, ownOrlop } from '../../host/commit.ts'
 import { readData } from '../../host/data.ts'
 import { describeOrlop, type OrlopVersion } from '../../version.ts'
 import { withOrlop } from '../lineage.ts'
@@ -14,7 +14,7 @@ import { refuse, type Session, sideBySide } from './session.ts'
 /** `orlopHere` returns this computer's Orlop, with the date of its lock. */
 export async function orlopHere({ root, folder }: Session): Promise<OrlopVersion & { date: number }> {
   const { date } = JSON.parse(await readData(root, lockPath(folder.settings.architecture)))
-  return { ...ownOrlop(root), date }
+  return { ...ownOrlop(root), imageCommit: orlopOfImage(root).commit, date }
 }
 
 /** The machines that a roll-back has put on an older Orlop still have the newer one in their record. */
