@@ -1,5 +1,6 @@
 import t from 'tap'
 import { DRAINED_KEY } from '#lib/fleet/drain.ts'
+import { goneAfter } from '#lib/troubles/seen.ts'
 import { troublesOf, unseenOf } from '#lib/troubles/troubles.ts'
 import { addUnit, appOf, idOf, seenOf, serviceOf } from './seen.ts'
 
@@ -99,6 +100,24 @@ t.test('a member of the mesh is missed until it is removed', async t => {
   ])
   seen.health = { lockMinutes: {} }
   t.strictSame(unseenOf(seen, NOW), ['mesh', 'etcd', `machine ${idOf(1)}`])
+})
+
+t.test('while the mesh is silent, a dead machine keeps its name, and a removed one stays away', async t => {
+  const seen = clusterOf()
+  const poll = (machines = seen.machines) => {
+    seen.gone = goneAfter(seen, machines, NOW)
+  }
+  const withoutMesh = () => linesOf({ ...seen, health: { lockMinutes: {} } })
+  poll(seen.machines.toSpliced(1, 1))
+  lose(seen, 1)
+  poll()
+  t.strictSame(withoutMesh(), ['bad | core-1 is unreachable | fleet has lost its heartbeat'])
+  seen.health.mesh.splice(1, 1)
+  poll()
+  t.strictSame(withoutMesh(), [])
+  seen.health = { lockMinutes: {} }
+  poll()
+  t.strictSame(withoutMesh(), [], 'also at the next poll')
 })
 
 t.test('a restart explains only the troubles of its machine', async t => {

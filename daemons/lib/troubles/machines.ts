@@ -2,7 +2,7 @@
 
 import type { MachineFacts, Usage } from '../apps/machines.ts'
 import type { MachineBody } from '../fleet/shapes.ts'
-import { isBuilder, isUp, nameOf, restartingOf, type Seen } from './seen.ts'
+import { isBuilder, isRemoved, isUp, nameOf, restartingOf, type Seen } from './seen.ts'
 import type { Trouble } from './shapes.ts'
 import { byName } from './words.ts'
 
@@ -20,8 +20,7 @@ export function knownMachines(seen: Seen): KnownMachine[] {
       home && phase !== 'removed' ? { id: home.id } : [],
     ),
     ...(members ?? []).map(({ id, address }) => ({ id, primaryIP: address })),
-    // Without the mesh's list, nothing says that a machine has been removed for good.
-    ...seen.gone.filter(({ id }) => members?.some(member => member.id === id) ?? true),
+    ...seen.gone.filter(machine => !isRemoved(seen, machine)),
     ...seen.machines,
   ]
   const named = new Map(all.map(machine => [machine.id, { machine, name: nameOf(seen, machine.id) }]))

@@ -15,6 +15,14 @@ export interface Away {
   since: number
 }
 
+interface Gone extends MachineBody {
+  since: number
+  facts?: MachineFacts | undefined
+  name?: string | undefined
+  /** The last list that the mesh gave lacked it. */
+  isRemoved?: boolean | undefined
+}
+
 /** `Seen` is all that the dashboard, or the sender of alerts, has learned of the cluster. */
 export interface Seen {
   place: string
@@ -24,7 +32,7 @@ export interface Seen {
   units: UnitBody[]
   states: UnitStateBody[]
   /** fleet forgets a machine that dies. These were up at an earlier poll. */
-  gone: (MachineBody & { since: number; facts?: MachineFacts | undefined })[]
+  gone: Gone[]
   /** Absent before appd's first answer, and while it is away. */
   apps?: AppsBody | undefined
   appdAway?: Away | undefined
@@ -42,23 +50,33 @@ export function nothingSeen(place: string): Seen {
   return { place, machines: [], units: [], states: [], gone: [], facts: new Map() }
 }
 
-/** `goneAfter` returns the machines that are gone once fleet lists these. */
+/** `goneAfter` returns the machines that are gone once fleet lists these. `seen` is of the poll before. */
 export function goneAfter(seen: Seen, machines: readonly MachineBody[], now: number): Seen['gone'] {
-  return [
-    ...seen.gone,
-    ...seen.machines.map(machine => ({ ...machine, since: now, facts: seen.facts.get(machine.id)?.facts })),
-  ]
+  const up = seen.machines.map(
+    (machine): Gone => ({ ...machine, since: now, facts: seen.facts.get(machine.id)?.facts }),
+  )
+  return [...seen.gone, ...up]
     .filter(old => !machines.some(({ id }) => id === old.id))
     .slice(-GONE_MAX)
+    .map(old => ({ ...old, name: knownName(seen, old.id), isRemoved: isRemoved(seen, old) }))
+}
+
+/** `isRemoved` tells whether a machine has left for good. Only the mesh's list says so. */
+export function isRemoved({ health }: Seen, gone: Gone): boolean {
+  return health?.mesh?.every(({ id }) => id !== gone.id) ?? gone.isRemoved ?? false
 }
 
 /** `nameOf` returns a machine's host name. fleet knows none, so without appd it is the start of the ID. */
-export function nameOf({ listing, apps, health }: Seen, id: string): string {
+export function nameOf(seen: Seen, id: string): string {
+  return knownName(seen, id) ?? id.slice(0, ID_DIGITS)
+}
+
+function knownName({ listing, apps, health, gone }: Seen, id: string): string | undefined {
   return (
     listing?.names[id] ??
     apps?.apps.find(({ home }) => home?.id === id)?.home?.name ??
     health?.mesh?.find(member => member.id === id)?.name ??
-    id.slice(0, ID_DIGITS)
+    gone.find(machine => machine.id === id)?.name
   )
 }
 

@@ -26,7 +26,7 @@ export class Observer {
   readonly #neighbours: Neighbours
   readonly #around: Place
   readonly #api: FleetApi
-  #last: Pick<Seen, 'machines' | 'gone'> = { machines: [], gone: [] }
+  #last: Pick<Seen, 'machines' | 'gone' | 'listing' | 'health'> = { machines: [], gone: [] }
   #polledAt = Number.NEGATIVE_INFINITY
   #locks = { since: new Map<string, number>(), readAt: Number.NEGATIVE_INFINITY }
 
@@ -53,10 +53,11 @@ export class Observer {
     }
     if (this.#isRecent(this.#polledAt))
       seen.gone = goneAfter({ ...seen, ...this.#last }, machines, Date.now())
-    this.#last = { machines, gone: seen.gone }
+    this.#last = { machines, gone: seen.gone, listing }
     this.#polledAt = clock.now()
     const asking = inParallel(machines, async ({ id }) => void seen.facts.set(id, await this.#factsOf(id)))
     const [health] = await Promise.all([this.health(listing.lockHolders), asking])
+    this.#last.health = health
     return { ...seen, health }
   }
 
