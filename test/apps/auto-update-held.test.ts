@@ -208,7 +208,7 @@ t.test('an update goes no further without its backup, and its failure names the 
   const look = { troubles, unseen: [], minutes: 0, now: 0, minuteMs: MINUTE, hooks: [], isMuted: false }
   t.match(afterLook(NO_STATE, look).troubles[0].notice, {
     what: 'shop: the automatic update to revision 2 failed, rolled back to revision 1',
-    why: /unless you run fleetctl restore shop 7$/,
+    why: /unless you run fleetctl restore shop 7, data is not rolled back$/,
   })
 })
 

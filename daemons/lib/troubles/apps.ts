@@ -17,7 +17,7 @@ import { byLevel, clockText } from './words.ts'
 /** Work that has run for this long is not ended, but a person should know of it. */
 const SLOW_MINUTES = 10
 /** With the sentence about the data and its `restore`, that makes the 300 characters of a notice. */
-const SUMMARY_LENGTH_MAX = 175
+const SUMMARY_LENGTH_MAX = 174
 
 const STATES: Record<InstanceBody['state'], [Level, string]> = {
   waiting: ['moving', 'waiting'],
@@ -164,8 +164,9 @@ function failureOf({ name, phase, good, failure, history }: AppBody): Trouble[] 
   const end = phase === 'running' ? `, rolled back to revision ${good}` : ''
   const blamed = [service, machine && `on ${machine}`].filter(Boolean).join(' ')
   const where = blamed && `${blamed}: `
+  // The trouble's own command follows the sentence, which therefore must not end in another.
   const data = mayHaveChangedData
-    ? `. A job or a service with data had started, and data is not rolled back${undo ? ` unless you run ${undo}` : ''}`
+    ? `. A job or a service with data had started, and ${undo ? `unless you run ${undo}, ` : ''}data is not rolled back`
     : ''
   const isAutomatic = history?.some(one => one.revision === revision && one.isAutomatic)
   const subject =
