@@ -124,8 +124,11 @@ export async function writeProjects(owner: Operator): Promise<void> {
   for (const name of ['app', 'db'])
     Object.assign(reader.services[name].healthcheck, { interval: '2m', timeout: '1m' })
   reader.services.app.environment = { CREATE_ADMIN: 1, ADMIN_USERNAME: 'admin', ADMIN_PASSWORD: TOKEN }
+  // Three busy machines on two cores can take more than nginx's minute for an answer.
+  const front = `proxy_read_timeout 6m;\n${await owner.read('front/default.conf')}`
   await owner.write({
     'compose.yaml': stringify(reader),
+    'front/default.conf': front,
     'blog/compose.yaml': BLOG,
     'blog/year.php': PLUGIN,
     'www/compose.yaml': WWW,

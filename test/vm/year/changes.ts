@@ -6,6 +6,7 @@ import type { Test } from 'tap'
 import type { AppBody } from '#lib/apps/shapes.ts'
 import { failuresOf } from '../../apps/lib/dns/visitor.ts'
 import { ciScripts } from '../../lib/ci-page.ts'
+import { typed } from '../../lib/manual.ts'
 import { SYSTEM, shortenSoak, slowly } from '../builder/scene.ts'
 import type { Typed } from '../servers/lib/operator.ts'
 import { APPS, WITH_DATA } from './apps.ts'
@@ -68,8 +69,11 @@ export async function securityFix(t: Test, year: Year): Promise<void> {
   t.match(await enter(year, 'orlop cluster status'), 'No fix waits')
 }
 
-/** `deployFromCi` gives reader a new image, and with it a migration. */
+/** `deployFromCi` gives CI its key, with which that gives reader a new image and a migration. */
 export async function deployFromCi(t: Test, year: Year): Promise<void> {
+  await enter(year, typed('ci.md', 'ssh-keygen'))
+  await enter(year, typed('ci.md', 'mkdir'))
+  t.match(await enter(year, typed('ci.md', 'orlop cluster apply')), '+ deploy key github for reader')
   const accounts = await underRequests(year, 'a deploy from CI', async visitors => {
     t.match(await runCi(year, 'good', { COMMIT: 'good' }), { status: 0, text: /reader runs revision 2$/ })
     await untilAnswered(visitors)

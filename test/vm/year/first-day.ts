@@ -54,14 +54,11 @@ export const firstDay = (scene: Test, year: Year): Steps => ({
     })
     t.match(said, /core-01 .*builds and serves the updates.*Firewall: on\..*reader runs revision 1/s)
   },
-  async 'alerts, off-site backups, DNS and a key for CI are set'(t) {
+  async 'alerts, off-site backups and DNS are set'(t) {
     await enter(year, typed('production.md', 'orlop alerts --to'))
     await told(year, /test/)
     t.match(await enter(year, typed('production.md', 'orlop backups --to')), /^protected: /m)
     await enter(year, typed('dns.md', 'orlop dns --provider'))
-    await enter(year, typed('ci.md', 'ssh-keygen'))
-    await enter(year, typed('ci.md', 'mkdir'))
-    t.match(await enter(year, typed('ci.md', 'orlop cluster apply')), '+ deploy key github for reader')
     await enter(year, ADD_TOKEN)
   },
   async 'WordPress is deployed, and installed through its route'(t) {

@@ -1,4 +1,4 @@
-// The year's third part: all machines are lost, and so is the owner's computer. The recovery kit brings all back.
+// The year's last part: all machines are lost, and so is the owner's computer. The recovery kit brings all back.
 
 import t from 'tap'
 import { recovery } from './losses.ts'
