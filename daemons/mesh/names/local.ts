@@ -86,11 +86,12 @@ function stateOf({ id, health }: Container, { drained, starting }: Local): Insta
   return health === 'unhealthy' ? health : 'starting'
 }
 
-function namesOf({ name, nameLabel }: Container, complain: (problem: string) => void): string[] {
+function namesOf({ name, nameLabel, isOfApp }: Container, complain: (problem: string) => void): string[] {
   const written = (nameLabel ?? name).split(',').map(name => name.trim().toLowerCase())
   const names = [...new Set(written)].filter(name => name !== '')
   const invalid = names.find(name => !isContainerName(name))
-  if (invalid !== undefined)
+  // appd gives a job's container no name in the mesh, and its user cannot set the label.
+  if (invalid !== undefined && !(isOfApp && nameLabel === undefined))
     complain(
       `ignored the invalid name ${quote(invalid)}; set orlop.name to 1 to 3 DNS labels that are not an address and do not end in unit or machine`,
     )

@@ -116,6 +116,12 @@ t.test('labels', async t => {
   ])
 })
 
+t.test("an app's job has no name, and its user is not told to set one", async t => {
+  const problemsOf = labels => report([dockerContainer('shop.dump.r1.1004', { labels })]).problems
+  t.strictSame(problemsOf({ 'orlop.app': 'shop' }), [])
+  t.match(problemsOf({}), [/ignored the invalid name/])
+})
+
 t.test('trusted are the addresses on bridges of running containers with the label', async t => {
   const labels = { 'orlop.trusted': 'true' }
   const listing = listingOf([
