@@ -55,7 +55,7 @@ export const IMAGES_LOSSES: readonly Mistake[] = [
   mistake(
     'the alert is cut before its restore',
     'lib/troubles/apps',
-    'SUMMARY_LENGTH_MAX = 175',
+    'SUMMARY_LENGTH_MAX = 174',
     'SUMMARY_LENGTH_MAX = 300',
     'without its backup',
   ),
